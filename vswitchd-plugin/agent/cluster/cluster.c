@@ -190,6 +190,25 @@ drop_idl(void)
 }
 
 static void
+add_interests(struct ovsdb_idl *rows, const char *host, struct sset *switches,
+              struct ovsdb_idl_condition *host_private)
+{
+    cluster_rows_add_own_switches(switches);
+    definitions_add_switches(rows, host, switches);
+    unused_rows_add_switches(rows, host, switches);
+    dead_hosts_add_conditions(host_private);
+    witness_add_conditions(host_private);
+    reported_hosts_add_conditions(host_private);
+}
+
+static void
+update_conditions(void)
+{
+    wanted_condition = conditions_update(idl, own_name, monitor_all,
+                                         add_interests);
+}
+
+static void
 connect_to(const struct host_config *hc)
 {
     if (has_remote && !hc->has_remote) {
@@ -213,7 +232,7 @@ connect_to(const struct host_config *hc)
     idl = ovsdb_idl_create_unconnected(&pvrec_idl_class, false);
     cluster_rows_add_columns(idl);
     ovsdb_idl_set_leader_only(idl, false);
-    wanted_condition = conditions_update(idl, own_name, monitor_all);
+    update_conditions();
     ovsdb_idl_set_remote(idl, idl_remote, true);
     seqno = ovsdb_idl_get_seqno(idl);
     dirty = true;
@@ -387,7 +406,7 @@ follow_ports(void)
     if (ports_changed) {
         ports_changed = false;
         dirty = true;
-        wanted_condition = conditions_update(idl, own_name, monitor_all);
+        update_conditions();
     }
 }
 
@@ -402,7 +421,7 @@ run_idl(void)
     if (!cluster_is_complete()
         && (rows != ovsdb_idl_get_seqno(idl)
             || condition != ovsdb_idl_get_condition_seqno(idl))) {
-        wanted_condition = conditions_update(idl, own_name, monitor_all);
+        update_conditions();
     }
 }
 

@@ -5,12 +5,6 @@
 
 #include "agent/cluster/conditions.h"
 
-#include "agent/cluster/cluster-rows.h"
-#include "agent/cluster/dead-hosts.h"
-#include "agent/cluster/definitions.h"
-#include "agent/cluster/reported-hosts.h"
-#include "agent/cluster/unused-rows.h"
-#include "agent/cluster/witness.h"
 #include "ovsdb-idl.h"
 #include "ovsdb/pvrdma-idl.h"
 #include "sset.h"
@@ -38,33 +32,32 @@ static const struct {
 };
 
 static void
-add_switches(struct ovsdb_idl *idl, const char *host)
+add_switches(const struct sset *switches)
 {
-    struct sset switches = SSET_INITIALIZER(&switches);
     const char *name;
 
-    cluster_rows_add_own_switches(&switches);
-    definitions_add_switches(idl, host, &switches);
-    unused_rows_add_switches(idl, host, &switches);
-    SSET_FOR_EACH (name, &switches) {
+    SSET_FOR_EACH (name, switches) {
         pvrec_port_binding_add_clause_switch_(&bindings, OVSDB_F_EQ, name);
         pvrec_port_gid_add_clause_switch_(&gids, OVSDB_F_EQ, name);
         pvrec_port_add_clause_switch_(&ports, OVSDB_F_EQ, name);
         pvrec_native_endpoint_add_clause_switch_(&natives, OVSDB_F_EQ, name);
         pvrec_uplink_add_clause_switch_(&uplinks, OVSDB_F_EQ, name);
     }
-    sset_destroy(&switches);
 }
 
 static void
-compose(struct ovsdb_idl *idl, const char *host, bool all)
+compose(struct ovsdb_idl *idl, const char *host, bool all,
+        conditions_interests *add_interests)
 {
+    struct sset switches = SSET_INITIALIZER(&switches);
+
     conditions_clear();
     for (size_t i = 0; i < ARRAY_SIZE(tables); i++) {
         ovsdb_idl_condition_init(tables[i].condition);
     }
     is_composed = true;
 
+    add_interests(idl, host, &switches, &alive);
     if (all) {
         ovsdb_idl_condition_add_clause_true(&bindings);
         ovsdb_idl_condition_add_clause_true(&gids);
@@ -72,18 +65,16 @@ compose(struct ovsdb_idl *idl, const char *host, bool all)
         ovsdb_idl_condition_add_clause_true(&natives);
         ovsdb_idl_condition_add_clause_true(&uplinks);
     } else {
-        add_switches(idl, host);
+        add_switches(&switches);
         pvrec_port_add_clause_created_by(&ports, OVSDB_F_EQ, host);
         pvrec_uplink_add_clause_host(&uplinks, OVSDB_F_EQ, host);
         pvrec_port_binding_add_clause_host(&bindings, OVSDB_F_EQ, host);
         pvrec_port_gid_add_clause_host(&gids, OVSDB_F_EQ, host);
     }
     pvrec_host_private_add_clause_host(&alive, OVSDB_F_EQ, host);
-    dead_hosts_add_conditions(&alive);
-    witness_add_conditions(&alive);
-    reported_hosts_add_conditions(&alive);
     pvrec_translation_add_clause_host(&own_ids, OVSDB_F_EQ, host);
     pvrec_live_path_add_clause_host(&own_paths, OVSDB_F_EQ, host);
+    sset_destroy(&switches);
 }
 
 /* Returns the sequence number from which on the conditions hold.  A new
@@ -105,14 +96,15 @@ submit(struct ovsdb_idl *idl)
  * switch.  Returns the ovsdb_idl_get_condition_seqno() from which on they are
  * there.  Until then, call again whenever that number or the rows change. */
 unsigned int
-conditions_update(struct ovsdb_idl *idl, const char *host, bool all)
+conditions_update(struct ovsdb_idl *idl, const char *host, bool all,
+                  conditions_interests *add_interests)
 {
     unsigned int under_way = is_composed ? submit(idl) : 0;
 
     if (under_way > ovsdb_idl_get_condition_seqno(idl)) {
         return under_way + 1;
     }
-    compose(idl, host, all);
+    compose(idl, host, all, add_interests);
     return submit(idl);
 }
 

@@ -15,8 +15,17 @@
 #include <stdbool.h>
 
 struct ovsdb_idl;
+struct ovsdb_idl_condition;
+struct sset;
 
-unsigned int conditions_update(struct ovsdb_idl *, const char *host, bool all);
+/* Adds the switches that concern 'host', and a clause for each other host
+ * whose heartbeat does. */
+typedef void conditions_interests(struct ovsdb_idl *, const char *host,
+                                  struct sset *switches,
+                                  struct ovsdb_idl_condition *host_private);
+
+unsigned int conditions_update(struct ovsdb_idl *, const char *host, bool all,
+                               conditions_interests *);
 void conditions_clear(void);
 
 #endif /* agent/cluster/conditions.h */

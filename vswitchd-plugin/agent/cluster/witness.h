@@ -15,7 +15,7 @@
  *
  * Agents read the reports in reported-hosts.c.
  *
- * Place: cluster.c runs it; conditions.c and cluster-rows.c ask it.
+ * Place: cluster.c runs it; cluster-rows.c asks for the features.
  *
  * Life cycle: witness_read() whenever rows changed; witness_run() and
  * witness_wait() in each round; witness_clear() for another database.
