@@ -11,7 +11,6 @@ rst_pages = \
 	Documentation/ref/pvrdma-bench.1 \
 	Documentation/ref/pvrdma-demo.1 \
 	Documentation/ref/pvrdma-echo.1 \
-	Documentation/ref/pvrdma-bundle.8 \
 	Documentation/ref/pvrdma-check-defaults.8 \
 	Documentation/ref/pvrdma-cluster.8 \
 	Documentation/ref/pvrdma-ctl.8 \

@@ -103,7 +103,6 @@ done
 %config(noreplace) %{_sysconfdir}/needrestart/conf.d/ovs-pvrdma.conf
 /usr/lib/firewalld/services/ovs-pvrdma*.xml
 %{_bindir}/pvrdma-bench
-%{_bindir}/pvrdma-bundle
 %{_bindir}/pvrdma-cluster
 %{_bindir}/pvrdma-ctl
 %{_bindir}/pvrdma-demo
@@ -122,7 +121,6 @@ done
 %{_mandir}/man8/ovs-pvrdma-relay.8*
 %{_mandir}/man8/ovs-pvrdmad.8*
 %{_mandir}/man8/ovs-vswitchd-pvrdma.8*
-%{_mandir}/man8/pvrdma-bundle.8*
 %{_mandir}/man8/pvrdma-check-defaults.8*
 %{_mandir}/man8/pvrdma-cluster.8*
 %{_mandir}/man8/pvrdma-ctl.8*

@@ -331,7 +331,6 @@ PV_SUBST = sed \
 	-e 's,@PYTHON3[@],$(PYTHON3),g' \
 	-e 's,@VERSION[@],$(VERSION),g' \
 	-e 's,@bindir[@],$(bindir),g' \
-	-e 's,@bugtooldir[@],$(bugtooldir),g' \
 	-e 's,@sbindir[@],$(sbindir),g' \
 	-e 's,@pkglibexecdir[@],$(pkglibexecdir),g' \
 	-e 's,@pkgdatadir[@],$(pkgdatadir),g' \
@@ -354,15 +353,12 @@ utilities/pvrdma-sandbox: pvrdma-commit.h
 
 monitoringdir = $(pkgdatadir)/monitoring
 dist_monitoring_DATA = \
+	utilities/monitoring/__init__.py \
+	utilities/monitoring/bundle.py \
 	utilities/monitoring/grafana-dashboard.json \
 	utilities/monitoring/prometheus-rules.yml
 bugtooldir = $(datadir)/openvswitch/bugtool-plugins/network-status
 dist_bugtool_DATA = utilities/monitoring/ovs-pvrdma.xml
-bin_SCRIPTS += utilities/pvrdma-bundle
-CLEANFILES += utilities/pvrdma-bundle
-EXTRA_DIST += utilities/monitoring/pvrdma-bundle.in
-utilities/pvrdma-bundle: utilities/monitoring/pvrdma-bundle.in Makefile
-	$(AM_V_GEN)$(PV_SUBST_SCRIPT)
 
 # vm-attach, vm-detach and the hooks.  The packages copy libvirt's hook and the
 # rule of AppArmor to /etc.

@@ -2,7 +2,7 @@
 <!-- SPDX-License-Identifier: Apache-2.0
      Copyright (c) 2026 The ovs-pvrdma authors.
 
-     What pvrdma-bundle and ovs-bugtool collect.  Add no file of the run
+     What "pvrdma-ctl bundle" and ovs-bugtool collect.  Add no file of the run
      directory, which has the key for tickets. -->
 <collect>
   <command label="pvrdma-show" filters="ovs">

@@ -133,8 +133,8 @@ def test_bugtool():
     os.link(os.environ['OVS_LOGDIR'] + '/h1-ovs-pvrdmad.log',
             'ovs-pvrdmad.log')
     for status in 0, 1:                 # The file is not overwritten.
-        done = attempt('env', 'OVS_LOGDIR=.', os.environ['PVRDMA_BINDIR']
-                       + '/pvrdma-bundle', 'own.tar.gz', host='h1')
+        done = attempt('env', 'OVS_LOGDIR=.', 'pvrdma-ctl', 'bundle',
+                       'own.tar.gz', host='h1')
         assert done.returncode == status, done
         check_bundle('own.tar.gz', 'ovs-pvrdmad.log')
 

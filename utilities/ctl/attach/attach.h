@@ -4,12 +4,12 @@
 #ifndef CTL_ATTACH_ATTACH_H
 #define CTL_ATTACH_ATTACH_H 1
 
-/* The commands vm-attach and vm-detach.
- * =====================================
+/* The commands vm-attach, vm-detach and bundle.
+ * =============================================
  *
- * They are a sequence of calls of virsh, pvrdma-vm and pvrdma-ctl itself, so
- * the program pvrdma-libvirt runs them: the Python package in this folder,
- * whose map is in __init__.py.
+ * They are sequences of calls of other programs, so the Python program
+ * pvrdma-libvirt runs them.  The first two are the package in this folder,
+ * whose map is in __init__.py, and the third is monitoring/bundle.py.
  *
  * Place: pvrdma-ctl.c. */
 

@@ -36,6 +36,7 @@ usage: %s [OPTIONS] COMMAND [ARG...] [-- COMMAND [ARG...]]...\n\
 At a glance:\n\
   show                        print switches, ports and hosts\n\
   graph                       print a graph in the language of Graphviz\n\
+  bundle FILE                 collect reports and logs for a bug report\n\
   doctor [--qemu=PROGRAM] [PORT]\n\
                               check what this host's ports need\n\
   cdi [--output=FILE] [--preload=file|environment] [PORT]...\n\

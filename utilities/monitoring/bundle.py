@@ -1,4 +1,3 @@
-#! @PYTHON3@
 # SPDX-License-Identifier: Apache-2.0
 # Copyright (c) 2026 The ovs-pvrdma authors.
 """Collects this host's reports and logs for a bug report."""
@@ -13,17 +12,16 @@ from pathlib import Path
 from typing import Iterator
 from xml.etree import ElementTree
 
-HERE = Path(__file__).resolve().parent
 TIMEOUT_S = 60
 MAX_LOG_SIZE = 32 << 20
 
 
 def find_plugin() -> Path:
     """Returns the list of what ovs-bugtool collects."""
-    if (HERE.parent / 'config.status').exists():
-        return Path('@abs_top_srcdir@/utilities/monitoring/ovs-pvrdma.xml')
-    stage = str(HERE).rpartition('@bindir@')[0]
-    return Path(stage + '@bugtooldir@/ovs-pvrdma.xml')
+    source = Path(__file__).with_name('ovs-pvrdma.xml')
+    return source if source.exists() else (
+        source.parents[2] / 'openvswitch/bugtool-plugins/network-status'
+        / source.name)
 
 
 def output_of(script: str) -> bytes:
@@ -67,17 +65,14 @@ def write(name: str) -> None:
             bundle.addfile(member, io.BytesIO(data))
 
 
-def main() -> None:
-    parser = argparse.ArgumentParser(description=__doc__)
+def main(words: list[str]) -> int:
+    """'words' have "--" in place of the command's name."""
+    parser = argparse.ArgumentParser('pvrdma-ctl bundle', description=__doc__)
     parser.add_argument('file', metavar='FILE', help='a new .tar.gz')
-    parser.add_argument('--version', action='version',
-                        version='%(prog)s (ovs-pvrdma) @VERSION@')
-    name = parser.parse_args().file
+    name = parser.parse_args([word for word in words if word != '--']).file
     try:
         write(name)
     except OSError as error:
-        sys.exit(f'pvrdma-bundle: {error.filename or name}: {error.strerror}; '
+        sys.exit(f'pvrdma-ctl: {error.filename or name}: {error.strerror}; '
                  'name a new file in a directory that you may write to')
-
-
-main()
+    return 0
