@@ -24,8 +24,11 @@ EXTRA_DIST += \
 	debian/pvrdma-run.install \
 	debian/rules \
 	debian/source/format \
+	utilities/guest/90-pvrdma-nic.rules \
 	utilities/guest/dkms.conf \
 	utilities/guest/dkms.mk \
 	utilities/guest/driver \
 	utilities/guest/modprobe.conf \
-	utilities/guest/modules-load.conf
+	utilities/guest/modules-load.conf \
+	utilities/guest/nic \
+	utilities/guest/pvrdma-nic@.service

@@ -24,7 +24,7 @@ BuildRequires:  libseccomp-devel libxml2-devel python3 rdma-core-devel
 BuildRequires:  fuse3-devel libdeflate-devel userspace-rcu-devel
 BuildRequires:  python3-docutils systemd-rpm-macros
 Requires(post): systemd
-Requires:       openvswitch python3
+Requires:       openssl openvswitch python3
 Requires:       pvrdma-run%{?_isa} = %{version}-%{release}
 
 %description

@@ -156,6 +156,7 @@ TESTSUITE_HELPERS = \
 	tests/system/multihost/clocks.py \
 	tests/system/multihost/expiry.py \
 	tests/system/multihost/join.py \
+	tests/system/multihost/keys.py \
 	tests/system/multihost/maintenance.py \
 	tests/system/multihost/operations.py \
 	tests/system/multihost/far-backlog.py \
@@ -284,6 +285,7 @@ EXTRA_DIST += \
 	tests/packages/console \
 	tests/packages/debian_guests.py \
 	tests/packages/debian_host.py \
+	tests/packages/debs.py \
 	tests/packages/guests_unit.py \
 	tests/packages/init \
 	tests/packages/libvirt_hosts.py \
@@ -291,6 +293,7 @@ EXTRA_DIST += \
 	tests/packages/roots.py \
 	tests/packages/rpms.py \
 	tests/packages/run \
+	tests/packages/upgrade.py \
 	tests/release/run \
 	tests/release/scenarios.py \
 	tests/release/stored.py \

@@ -351,6 +351,12 @@ utilities/pvrdma-sandbox: pvrdma-commit.h
 	$(PV_SUBST) -e "s,@COMMIT_LINE[@],$$commit," $(srcdir)/$@.in > $@.tmp && \
 	chmod a+x $@.tmp && mv $@.tmp $@
 
+clusterdir = $(pkgdatadir)/cluster
+dist_cluster_DATA = \
+	utilities/cluster/__init__.py \
+	utilities/cluster/keys.py \
+	utilities/cluster/unit.py
+
 monitoringdir = $(pkgdatadir)/monitoring
 dist_monitoring_DATA = \
 	utilities/monitoring/__init__.py \

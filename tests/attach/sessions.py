@@ -131,8 +131,9 @@ def make_bed(options, _chosen):
     guests = libvirt_lab.guests_image()
     new_libvirt.find()
     if not switch.is_inside():
-        switch.enter(bindir, '--hosts', '2', '--bare', '--trust', 'vm-user',
-                     '--log-dir', tempfile.mkdtemp(prefix='pvt', dir='/tmp'))
+        switch.enter(bindir, '--hosts', '2', '--bare', '--as-packaged',
+                     '--trust', 'vm-user', '--log-dir',
+                     tempfile.mkdtemp(prefix='pvt', dir='/tmp'))
     if not (Path(os.environ['PVRDMA_SANDBOX']) / 'fabric').read_text():
         raise Unavailable('no network namespaces')
     return Bed(bindir, guests)

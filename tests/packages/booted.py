@@ -106,18 +106,12 @@ def cluster():
             text + '\n[Install]\nWantedBy=multi-user.target\n')
     sh('''
         systemctl enable --now lan
-        mkdir /etc/pvrdma; cd /etc/pvrdma
-        new="openssl req -x509 -nodes -newkey ec
-             -pkeyopt ec_paramgen_curve:P-256"
-        $new -subj /CN=ca -keyout ca.key -out ca.pem 2>/dev/null
-        for name in db h1 h2; do
-            $new -subj /CN=$name -keyout $name.key -out $name.pem \\
-                -CA ca.pem -CAkey ca.key 2>/dev/null
-        done
-        echo PVRDMA_CLUSTER=10.0.0.1 --private-key=$PWD/db.key \\
-            --certificate=$PWD/db.pem --ca-cert=$PWD/ca.pem \\
-            >/etc/default/pvrdma-cluster
-        systemctl start pvrdma-cluster''')
+        pvrdma-cluster keys
+        pvrdma-cluster enable 10.0.0.1
+        cd /etc/pvrdma; ln key.pem h1.key; ln cert.pem h1.pem
+        openssl req -x509 -nodes -newkey ec -pkeyopt ec_paramgen_curve:P-256 \\
+            -subj /CN=h2 -keyout h2.key -out h2.pem -CA ca.pem \\
+            -CAkey authority/key.pem 2>/dev/null''')
     sh(H2 + '''sh -ec '
         ovsdb-tool create /run/h2/conf.db
         ovsdb-server --remote=punix:/run/h2/db.sock --pidfile --detach
@@ -347,7 +341,7 @@ def manager():
               mac=52:54:00:00:00:01
           ovs-vsctl --no-wait wait-until Interface vm8 -- set Interface vm8 \\
               other_config:pvrdma-allowed-peers=vm8
-          systemctl enable --now pvrdma-cluster pve-guests''')
+          systemctl enable --now pve-guests''')
     wait_guests('running')
 
 

@@ -25,6 +25,15 @@ Q35 = ('-machine', 'q35', '-device', 'pcie-root-port,id=r1,chassis=1,addr=2',
 FALLBACK_NIC = ("python3 -c 'import cloudinit.net; "
                 "print(cloudinit.net.find_fallback_nic())'")
 
+# Commands that give $nic to a manager.
+MANAGERS = {
+    'systemd-networkd': 'cp /rdma.network /etc/systemd/network; '
+                        'systemctl restart systemd-networkd',
+    'NetworkManager': 'systemctl start NetworkManager',
+    'ifupdown': 'echo iface $nic inet dhcp >>/etc/network/interfaces; '
+                'ifup $nic',
+    'the program': 'ip link set $nic up; ip address add $address dev $nic'}
+
 
 def network_file():
     page = (SOURCE / 'Documentation/howto/guests.rst').read_text()
@@ -48,8 +57,22 @@ def rping(guest):
         server.wait()
 
 
-def boot_and_ping(bed, root):
-    """Nothing but the package loads a module, and DHCP gives the address."""
+def leaves_nic_to(guest, manager):
+    """'manager' comes to configure the NIC, and the package keeps away."""
+    function, nic = guest.run('cd /sys/bus/pci/drivers/vmxnet3; echo */net/*'
+                              ).strip().split('/net/')
+    unit = f'pvrdma-nic@{function}.service'
+    guest.run(f'systemctl stop {unit} && ip -4 address show {nic} | grep inet')
+    guest.run(f'set -e; nic={nic} address={guest.port.ip}/24; '
+              'ip address flush $nic; ip link set $nic down; '
+              f'rm /run/ovs-pvrdma-guest/$nic; {MANAGERS[manager]}; '
+              f'systemctl start {unit}; ! systemctl is-active {unit}')
+    guest.wait_until(f'journalctl -t nic | grep "left to {manager}"')
+    guest.wait_until(f'ip address show {nic} | grep {guest.port.ip}/24')
+
+
+def boot_and_ping(bed, root, manager):
+    """Nothing but the package loads a module, or asks for the address."""
     what = root.make_image()
     logs = bed.directory / what.version
     logs.mkdir()
@@ -67,10 +90,12 @@ def boot_and_ping(bed, root):
         want(not guest.run('ip route show default'), 'a default route')
 
         # An installation in a running guest needs no reboot.
-        guest.run('rmmod rdma_ucm vmw_pvrdma; dpkg-trigger --no-await /boot; '
+        guest.run('systemctl stop pvrdma-nic@*; ip address flush scope global;'
+                  'rmmod rdma_ucm vmw_pvrdma; dpkg-trigger --no-await /boot; '
                   'dpkg --triggers-only ovs-pvrdma-guest')
         rping(guest)
         bed.notes.append('rping on Linux ' + guest.run('uname -r'))
+        leaves_nic_to(guest, manager)
 
         # cloud-init chooses before any link is up.
         guest.run('ip link set group default down')
@@ -85,13 +110,14 @@ def install(release, bed):
     root = roots.make(bed.directory / release, (release, UPGRADES[release][0]),
                       'rdmacm-utils dkms cloud-init')
     root.write('etc/cloud/cloud-init.disabled', '')
-    root.write('etc/systemd/network/rdma.network', network_file())
+    root.write('rdma.network', network_file())
     root.sh('systemctl enable systemd-networkd; apt-get update')
     shutil.copy(bed.debs['ovs-pvrdma-guest'], root.path / 'guest.deb')
     text = root.install('/guest.deb linux-image-cloud-amd64 '
                         'linux-headers-cloud-amd64')
     want('no RDMA driver' not in text, text)
-    boot_and_ping(bed, root)
+    boot_and_ping(bed, root, 'systemd-networkd' if release == 'bookworm'
+                  else 'the program')
 
 
 def upgrade(release, bed):
@@ -106,7 +132,10 @@ def upgrade(release, bed):
              and f'apt-get install {source}\n' in text, text)
         text = root.install(f'-t {suite} {source}')
     want('no RDMA driver' not in text, text)
-    boot_and_ping(bed, root)
+    root.install('ifupdown network-manager')
+    root.sh('systemctl disable systemd-networkd NetworkManager')
+    boot_and_ping(bed, root, 'ifupdown' if release == 'bookworm'
+                  else 'NetworkManager')
 
     root.sh('dpkg --purge ovs-pvrdma-guest')
     left = root.sh('find /usr/lib/modules /var/lib/dkms -name "*pvrdma*"')

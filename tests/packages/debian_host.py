@@ -62,6 +62,11 @@ class Host(libvirt_lab.Host):
             line = f'echo {code} | base64 -d | {line}'
         return self.machine.attempt(f'set -e; {line}')
 
+    def set_up_network(self):
+        self.sh(r"printf '127.0.0.1 localhost\n10.1.0.1 h1\n10.1.0.2 h2\n' "
+                '>/etc/hosts; modprobe virtio_net; ip link set eth0 up; '
+                f'ip address add 10.1.0.{self.number}/24 dev eth0')
+
     def guest_parts(self, name):
         return dict(
             kind='kvm',

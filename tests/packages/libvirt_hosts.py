@@ -30,9 +30,7 @@ def hosts(bed):
             for n in (1, 2)]
     for host in pair:
         host.machine.wait_booted()
-        host.sh(r"printf '127.0.0.1 localhost\n10.1.0.1 h1\n10.1.0.2 h2\n' "
-                '>/etc/hosts; modprobe virtio_net; ip link set eth0 up; '
-                f'ip address add 10.1.0.{host.number}/24 dev eth0')
+        host.set_up_network()
         bed.notes = [host.sh('virsh version')]
         host.sh('dpkg -i /opt/*.deb')
     bed.reader = libvirt_lab.Reader(*pair)
@@ -44,33 +42,55 @@ def lab(bed):
     bed.notes.append(bed.reader.run_lab())
 
 
+def start_with_own_disk(host):
+    """The guest vm1 serves a disk to itself.  Returns it, and a checksum."""
+    host.sh('pvrdma-ctl vm-attach dvs0 vm1 ip=10.0.0.1/24; virsh start vm1')
+    guest = host.log_in('vm1')
+    guest.port = Port('vm1', 1)
+    libvirt_lab.take_address(guest, guest.port.ip)
+    workloads.serve_disk(guest)
+    workloads.connect_disk(guest, guest)
+    return guest, workloads.write_and_compare(guest, guest, 1, '64k')
+
+
 @case('libvirt-reboot', 'packages - libvirt-guests saves and restores a VM',
       after='hosts')
 def reboot(bed):
-    """The guest serves its disk to itself."""
     h1 = bed.reader.h1
     h1.sh('cat >/etc/systemd/network/lan.network',
           '[Match]\nName=eth0\n[Network]\nAddress=10.1.0.1/24\n')
 
-    # Debian 13 needs these two: see howto/libvirt.
+    # Debian 13 needs these two: see howto/maintenance.
     h1.sh('cat >/etc/default/libvirt-guests',
           'ON_BOOT=start\nON_SHUTDOWN=suspend\nBYPASS_CACHE=1\n')
     h1.sh('systemctl edit --stdin libvirt-guests',
           '[Unit]\nAfter=libvirtd.service virtlogd.service\n')
-    h1.sh('echo PVRDMA_CLUSTER=10.1.0.1 >/etc/default/pvrdma-cluster; '
-          'pvrdma-cluster stop; systemctl enable --now systemd-networkd '
-          'pvrdma-cluster libvirt-guests')
+    h1.sh('systemctl enable --now systemd-networkd libvirt-guests')
     with h1.domain('vm1', machine='q35', **h1.guest_parts('vm1')):
-        h1.sh('pvrdma-ctl vm-attach dvs0 vm1 ip=10.0.0.1/24; virsh start vm1')
-        guest = h1.log_in('vm1')
-        guest.port = Port('vm1', 1)
-        libvirt_lab.take_address(guest, guest.port.ip)
-        workloads.serve_disk(guest)
-        workloads.connect_disk(guest, guest)
-        written = workloads.write_and_compare(guest, guest, 1, '64k')
-
+        guest, written = start_with_own_disk(h1)
         h1.reboot_without_conf_db()
         bed.notes.append(h1.sh('journalctl -o cat -u libvirt-guests'))
         h1.sh('virsh domstate --reason vm1 | grep restored')
         want(workloads.checksum(guest, workloads.DISK, 1) == written,
              'the disk has other data')
+
+
+@case('keys', 'packages - two hosts get their keys by SSH', after='hosts')
+def keys(bed):
+    h1, h2 = bed.reader.h1, bed.reader.h2
+    for host in h2, h1:
+        host.sh('pvrdma-ctl host-leave --end-traffic')
+    h1.sh('systemctl stop pvrdma-cluster; '
+          'rm /etc/openvswitch/pvrdma-cluster.db')
+
+    # sshd has that port.
+    h1.refuses('pvrdma-cluster enable 10.1.0.1 --no-keys --port 22',
+               'does not start', 'another program listens')
+    h1.sh('! grep port /etc/default/pvrdma-cluster')
+
+    bed.reader.commands = libvirt_lab.commands('Keys')
+    bed.reader.type_through('switch-add-host')
+    h2.sh('ovs-vsctl -t 240 wait-until Bridge dvs0; pvrdma-ctl -t 240 doctor')
+    h1.sh('pvrdma-ctl get-connection | grep pssl; '
+          'test -s /etc/default/pvrdma-cluster.old')
+    bed.stack.close()

@@ -10,11 +10,12 @@ import shlex
 from pathlib import Path
 
 from machines import TIMEOUT_S, cache, image, output, step, wait_for, workloads
+from machines.rping import succeeded
 from machines.switch import Port
 from runner import SOURCE, want
 
 PAGE = SOURCE / 'Documentation/howto/libvirt.rst'
-MAX_COMMANDS = 10               # From installed packages to the migration.
+MAX_COMMANDS = 9                # From installed packages to the first data.
 QEMU = '/usr/bin/qemu-system-x86_64'
 DHCP = (r"printf '#!/bin/sh\n[ $1 != bound ] || ip address add $ip/$mask dev "
         r"eth0\n' >/lease; chmod +x /lease; udhcpc -fq -i eth0 -s /lease")
@@ -30,7 +31,7 @@ def commands(heading):
     text = re.sub(r'\\\n\s*', '', parts[parts.index(heading) + 1])
     found = []
     for line in re.findall(r'^    (.*)', text, re.M):
-        match = re.fullmatch(r'(h1|h2|vm1)# (.*)', line)
+        match = re.fullmatch(r'(h1|h2|vm1|target)# (.*)', line)
         want(match, f'{PAGE}: "{line}" has no prompt')
         found.append(Command(*match.groups()))
     return found
@@ -147,9 +148,10 @@ class Reader:
 
     def __init__(self, h1, h2):
         self.h1, self.h2 = h1, h2
-        self.commands = commands('A lab')
+        self.commands = commands('A lab') + commands('First data')
         want(len(self.commands) <= MAX_COMMANDS,
              f'the lab takes {len(self.commands)} commands')
+        self.commands += commands('A disk and a migration')
         self.commands += commands('Removing the device')
 
     def type_through(self, words, guest=None):
@@ -168,12 +170,25 @@ class Reader:
     def join(self):
         self.type_through('host-join')
 
-    def use_and_move(self, target):
+    def ping(self, guest, target):
+        server, client = self.commands.pop(0), self.commands.pop(0)
+        want((server.machine, client.machine) == ('target', 'vm1'), server)
+        job = workloads.start_server(target, server.line,
+                                     'rdma resource show cm_id | grep LISTEN')
+        status, text = guest.attempt(client.line)
+        want(succeeded(status, text) and text.count('ping data') == 3, text)
+        job.result()
+
+    def use_and_move(self):
         h1, h2 = self.h1, self.h2
-        self.type_through('virsh start')
+        self.type_through('virsh start vm1')
         guest = h1.log_in('vm1')
+        self.type_through('virsh start target')
+        target = h2.log_in('target')
+        target.port = Port('target', 50)
         take_address(guest, '10.0.0.1')
         take_address(target, target.port.ip)
+        self.ping(guest, target)
         workloads.serve_disk(target)
 
         self.type_through('nvme connect', guest)
@@ -206,13 +221,7 @@ class Reader:
         with h2.domain('target', machine='q35', **parts), \
                 h1.domain('vm1', machine='q35',
                           **h1.guest_parts('vm1')) as before:
-            port = Port('target', 50)
-            h2.sh(f'pvrdma-ctl vm-attach dvs0 target ip={port.ip}/24; '
-                  'virsh start --paused target')
-            target = h2.log_in('target')
-            target.port = port
-            h2.sh('virsh resume target')
-            log = self.use_and_move(target)
+            log = self.use_and_move()
             self.type_through('vm-detach')
             want(h1.xml('vm1') == before, f'{before} is now {h1.xml("vm1")}')
             want('vm1' not in h1.sh('pvrdma-ctl export'), 'the port is left')

@@ -468,4 +468,5 @@ def test_not_restored():
     assert not BACKUP.exists()
 
 
-run_tests(globals(), sys.argv[1:])
+if __name__ == '__main__':
+    run_tests(globals(), sys.argv[1:])

@@ -44,7 +44,8 @@ class Operator:
             assert line.startswith('pvrdma-ctl '), line
             done = attempt('sh', '-c', line, host=host)
             failed = re.findall('^FAIL.*', done.stdout, re.M)
-            assert done.returncode == bool(failed) and not done.stderr, done
+            assert done.returncode == bool(failed), done
+            assert not re.sub('.* has the system-id .*\n', '', done.stderr)
             self.failed += failed
 
     def follow(self, n_blocks):
@@ -60,7 +61,9 @@ class Operator:
 def holders():
     """Returns the host of each port that is up."""
     rows = json.loads(ctl('--format=json port-list'))['data']
-    return {row[1]: row[3] for row in rows if row[4] == 'up'}
+    names = {vsctl('get Open_vSwitch . external_ids:system-id',
+                   host=host).strip('"'): host for host in ('h1', 'h2')}
+    return {row[1]: names[row[3]] for row in rows if row[4] == 'up'}
 
 
 def expect(**hosts):
@@ -68,10 +71,12 @@ def expect(**hosts):
 
 
 def test_maintenance():
-    ctl('--wait=hosts --may-exist switch-add-host dvs0 h1 h2 '
+    ctl('--wait=hosts --may-exist switch-add dvs0 '
+        '-- switch-add-host dvs0 h1 h2 '
         '-- port-add dvs0 vm1 host=h1 ip=10.9.0.1 '
         '-- port-add dvs0 disk host=h2 ip=10.9.0.2 '
         '-- port-add dvs0 app1 host=h1')
+    vsctl('add-port dvs0 h1p1 -- set Interface h1p1 type=pvrdma', host='h1')
     for host in 'h1', 'h2':
         vsctl('add-port dvs0 both -- set Interface both type=pvrdma',
               host=host)

@@ -205,6 +205,8 @@ def test_backup():
             ctl(f'portgroup-set dvs0 storage max-qp={1000 + i}')
         change('port-add dvs0 later host=h1')
 
+    h1, h2 = (on(host, 'ovs-vsctl', 'get', 'Open_vSwitch', '.',
+                 'external_ids:system-id').strip() for host in ('h1', 'h2'))
     backup, undo, *restore, _ = howto_blocks('backup.rst')
     text = ctl('export')
     with exact(pair()):
@@ -224,10 +226,10 @@ def test_backup():
         os.kill(late, signal.SIGSTOP)
         for where, commands in restore[:-1]:
             follow(where, commands.replace('--schema=rows.db', ''))
-        ctl('wait-until Host h1')
+        ctl(f'wait-until Host {h1}')
         time.sleep(1.5)         # Longer than a deleted port is awaited.
         os.kill(late, signal.SIGCONT)
-        ctl('wait-until Host_Private h1 -- wait-until Host_Private h2')
+        ctl(f'wait-until Host_Private {h1} -- wait-until Host_Private {h2}')
         follow(*undo)
         assert ctl('export') == text and ports('h1') == ['later', 'vm1']
     change('port-set dvs0 vm1 peers=nobody')

@@ -25,7 +25,9 @@
 #include "util.h"
 
 #define SET_SSL "ovs-vsctl set-ssl KEY CERTIFICATE CA-CERTIFICATE"
-#define NEW_KEY "make a key for this host's name with ovs-pki, then " SET_SSL
+#define NEW_KEY                                                         \
+    "run \"pvrdma-cluster keys HOST\" where the authority is, or make " \
+    "a key for this host's name with ovs-pki, then " SET_SSL
 
 #ifdef HAVE_OPENSSL
 /* Returns why the CA in 'ca_file' does not vouch for 'cert' now, or NULL. */

@@ -108,6 +108,22 @@ choose_keys(struct join *j)
     }
 }
 
+/* Gives a host without keys those of "pvrdma-cluster keys", if they exist. */
+static void
+take_default_keys(struct join *j)
+{
+    struct pvctl_options *o = &pvctl_options;
+    char *certificate = xasprintf("%s/pvrdma/cert.pem", ovs_sysconfdir());
+
+    if (!o->private_key && !access(certificate, F_OK)) {
+        o->private_key = xasprintf("%s/pvrdma/key.pem", ovs_sysconfdir());
+        o->certificate = xstrdup(certificate);
+        o->ca_cert = xasprintf("%s/pvrdma/ca.pem", ovs_sysconfdir());
+        j->sets_keys = true;
+    }
+    free(certificate);
+}
+
 static void
 choose_name(struct join *j)
 {
@@ -154,7 +170,8 @@ check_keys(const struct join *j)
 {
     if (!pvctl_options.private_key) {
         if (!strncmp(j->servers.names[0], "ssl:", 4)) {
-            ctl_fatal("%s needs keys, and this host has none; give "
+            ctl_fatal("%s needs keys, and this host has none; run "
+                      "\"pvrdma-cluster keys HOST\" on the server, or give "
                       "--private-key, --certificate and --ca-cert",
                       j->servers.names[0]);
         }
@@ -540,6 +557,9 @@ join_main(int argc, char *argv[], const struct shash *options, const char *db)
     choose_keys(j);
     join_parse_servers(&j->request.servers, pvctl_options.private_key != NULL,
                        &j->servers);
+    if (!strncmp(j->servers.names[0], "ssl:", 4)) {
+        take_default_keys(j);
+    }
     choose_name(j);
     check_keys(j);
 

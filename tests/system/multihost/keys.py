@@ -1,0 +1,107 @@
+# SPDX-License-Identifier: Apache-2.0
+# Copyright (c) 2026 The ovs-pvrdma authors.
+"""pvrdma-cluster's "keys" and "enable", on hosts without systemd.
+
+usage: keys.py TEST...
+
+Runs in a bare sandbox with three packaged hosts, where "on" stands for ssh.
+Each test starts where the one before it ends.
+"""
+import os
+import shutil
+import sys
+import time
+
+sys.dont_write_bytecode = True
+from commands import attempt, on, vsctl         # noqa: E402
+from ctl import howto_blocks                    # noqa: E402
+from far import run_tests                       # noqa: E402
+from join import PLAIN, SANDBOX, ctl            # noqa: E402
+from verbs_peer import Peer, connect, talk      # noqa: E402
+
+
+def cluster(line, *texts, status=0, host='h1'):
+    done = attempt(*PLAIN, 'pvrdma-cluster', *line.split(), host=host)
+    assert done.returncode == status and 'Traceback' not in done.stderr, done
+    assert all(text in done.stdout + done.stderr for text in texts), done
+
+
+def file_of(host, name):
+    return SANDBOX / host / 'pvrdma' / name
+
+
+def set_id(host, system_id):
+    on(host, 'ovs-vsctl', 'set', 'Open_vSwitch', '.',
+       f'external_ids:system-id={system_id}')
+
+
+def test_page():
+    os.symlink('/bin/false', SANDBOX / 'bin/qemu-system-x86_64')
+    (SANDBOX / 'bin/ssh').write_text('#!/bin/sh\nshift; exec on "$@"\n')
+    (SANDBOX / 'bin/ssh').chmod(0o755)
+    for host in 'h1', 'h2', 'h3':
+        ctl(host, 'host-leave')
+    cluster('enable 10.1.0.1', 'pvrdma-cluster keys', '--no-keys', status=2)
+    cluster('enable 10.1.0.1 --no-keys --new', '"start"', status=2)
+    cluster('keys --port 7', 'leave --port out', status=2)
+    cluster('keys h1 h9', 'h9: ', status=1)
+    assert not file_of('h1', 'authority').exists()
+    assert not (SANDBOX / 'h1/pvrdma-cluster.db').exists()
+
+    block, = (block for _, block in howto_blocks('libvirt.rst')
+              if 'cluster keys' in block)
+    for line in block.splitlines():
+        host, command = line.split('# ')
+        on(host, *PLAIN, *command.split())
+    ctl('h1', '--wait=hosts port-add dvs0 p1 host=h1 -- port-add dvs0 p2 '
+        'host=h2')
+    a, b = (Peer(port, ['on', host, 'pvrdma-run', '--port', port, '--'])
+            for port, host in (('p1', 'h1'), ('p2', 'h2')))
+    qa, qb = connect(a, b)
+    talk(a, qa, b, qb, n=10)
+    a.kill()
+    b.kill()
+    cluster('enable 10.1.0.1', 'runs already', 'after a reboot')
+    cluster('enable 10.1.0.1 --no-keys', 'founded with keys', status=1)
+
+
+def test_renewal():
+    key, certificate = file_of('h2', 'key.pem'), file_of('h2', 'cert.pem')
+    before = key.read_text(), certificate.read_text()
+    cluster('keys h2,h1')
+    assert key.read_text() == before[0]
+    assert certificate.read_text() != before[1]
+    for secret in key, file_of('h1', 'authority/key.pem'):
+        assert secret.stat().st_mode & 0o777 == 0o600
+    on('', 'openssl', 'verify', '-attime', str(int(time.time()) - 3600),
+       '-CAfile', file_of('h1', 'ca.pem'), certificate)
+    ctl('h2', 'show', 'dvs0')
+
+
+def test_refusals():
+    cluster('keys', 'another authority', status=1, host='h2')
+    set_id('h3', vsctl('get Open_vSwitch . external_ids:system-id', host='h2'))
+    cluster('keys h3', 'cloned', 'delete', status=1)
+    cluster('keys h2 h3', 'cloned', status=1)
+    set_id('h3', '"h2 id:x"')
+    cluster('keys h3', 'cannot have the system-id', status=1)
+    assert not file_of('h3', 'cert.pem').exists()
+
+    set_id('h3', '"../a/O=b+c"')
+    cluster('keys h3')
+    assert on('', 'openssl', 'x509', '-in', file_of('h3', 'cert.pem'),
+              '-noout', '-subject', '-nameopt', 'sep_multiline').split() == [
+                  'subject=', 'CN=../a/O=b+c']
+    assert len(list(file_of('h1', 'authority/hosts').iterdir())) == 3
+
+    set_id('h3', 'h3')
+    cluster('keys h3')
+    on('h3', 'ovs-vsctl', 'set-ssl', *(
+        shutil.copy(file_of('h3', name), SANDBOX)
+        for name in ('key.pem', 'cert.pem', 'ca.pem')))
+    cluster('keys h3', 'has keys already', status=1)
+    cluster('stop')
+
+
+if __name__ == '__main__':
+    run_tests(globals(), sys.argv[1:])
