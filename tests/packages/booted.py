@@ -169,6 +169,10 @@ def confinement():
         == pwd.getpwnam('pvrdma-relay').pw_uid
     assert 'confine' not in sh('cat /var/log/openvswitch/ovs-pvrdmad.log')
 
+    # How the kubelet starts a node's daemon.
+    assert sh(f'cd {HERE}; choom -n 999 -- python3 -c "import oom; '
+              'oom.protect(); print(oom.SCORE.read_text())"').strip() == '-997'
+
 
 def vm_device():
     """pvrdma-vm@ starts on a port with a companion"""

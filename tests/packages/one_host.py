@@ -14,19 +14,23 @@ from runner import SOURCE, case, want
 SCRIPTS = ('''packages/booted.py packages/guests_unit.py support/commands.py
     support/played_qemu.py support/sample_guest.py support/sample_qemu.py
     support/verbs_peer.py support/vm_nvme.py system/agent/privileges.py
-    ''').split()
+    ../utilities/kubernetes/pvrdma_kubernetes/oom.py''').split()
 PROGRAMS = 'vm-nvme', 'verbs-peer'
 
 
-def boot(bed):
-    """a host boots Debian 13"""
-    root = make_root(bed, 'single')
+def add_steps(bed, root):
     for name in SCRIPTS:
         shutil.copy(SOURCE / 'tests' / name, root.path / 'opt')
     for name in PROGRAMS:
         shutil.copy(bed.options.build / 'tests' / name, root.path / 'opt')
     root.write('etc/openvswitch/system-id.conf', 'h1\n')
     root.sh('python3 -m compileall /opt; chmod -R a+rX /opt')
+
+
+def boot(bed):
+    """a host boots Debian 13"""
+    root = make_root(bed, 'single')
+    add_steps(bed, root)
 
     # libvirtd starts by its socket, in the one step that needs it.
     root.sh('cd /etc/systemd/system/multi-user.target.wants; rm ssh.* *virt*')

@@ -10,9 +10,9 @@ from bed import end_container, is_refused, ports, wait_described
 from commands import scaled
 from machines import Failure, wait_for
 from machines.kubernetes import demo
-from machines.kubernetes.cluster import create, get, kubectl
+from machines.kubernetes.cluster import SYSTEM, create, get, kubectl
 from machines.kubernetes.workloads import (
-    Pod, ask_agent, refusal, rping, start)
+    Pod, ask_agent, refusal, rping, start, system_pod)
 from runner import case, want
 from verbs_peer import SUCCESS, connect, talk
 
@@ -32,6 +32,23 @@ def test_demo(bed):
     want(text.getvalue().count('hca_id') == 1
          and 'namespace red does not admit' in text.getvalue(),
          text.getvalue())
+
+
+@case('oom', "pods - a node's daemons are not the OOM killer's first choice")
+def test_oom(_bed):
+    """These nodes lack the right to a negative score; tests/packages has it.
+    Without the daemons' own write, the score is nearly 1000."""
+    text = kubectl(
+        'exec', SYSTEM, system_pod('node', 'node1'), '-c', 'agent', '--', 'sh',
+        '-ec', 'for name in ovsdb-server ovs-pvrdmad; do '
+        'cd /proc/$(cat /run/openvswitch/$name.pid); '
+        'echo $(cat oom_score_adj; grep CapPrm status); done')
+    with open('/proc/self/oom_score_adj', encoding='ascii') as file:
+        floor = max(0, int(file.read()))
+    rows = [line.split() for line in text.splitlines()]
+    want(len(rows) == 2 and all(
+        int(score) <= floor and not int(capabilities, 16) >> 24 & 1
+        for score, _, capabilities in rows), text)
 
 
 @case('device', 'pods - one device for all containers and users')

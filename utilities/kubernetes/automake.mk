@@ -20,6 +20,7 @@ kubernetes_modules = \
 	utilities/kubernetes/pvrdma_kubernetes/kubelet.py \
 	utilities/kubernetes/pvrdma_kubernetes/metrics.py \
 	utilities/kubernetes/pvrdma_kubernetes/networks.py \
+	utilities/kubernetes/pvrdma_kubernetes/oom.py \
 	utilities/kubernetes/pvrdma_kubernetes/peers.py \
 	utilities/kubernetes/pvrdma_kubernetes/plugin.py \
 	utilities/kubernetes/pvrdma_kubernetes/policies.py \

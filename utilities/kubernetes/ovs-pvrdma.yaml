@@ -232,7 +232,7 @@ spec:
         - name: POD_UID
           valueFrom: {fieldRef: {fieldPath: metadata.uid}}
         terminationMessagePolicy: FallbackToLogsOnError
-        securityContext: &unprivileged
+        securityContext:
           allowPrivilegeEscalation: false
           readOnlyRootFilesystem: true
           capabilities: {drop: [ALL]}
@@ -249,7 +249,11 @@ spec:
         imagePullPolicy: IfNotPresent
         args: [ovsdb]
         resources: {requests: {cpu: 10m, memory: 20Mi}}
-        securityContext: *unprivileged
+        securityContext:
+          allowPrivilegeEscalation: false
+          readOnlyRootFilesystem: true
+          # Each daemon lowers its OOM score with this, and then drops it.
+          capabilities: {drop: [ALL], add: [SYS_RESOURCE]}
         volumeMounts: &switch
         - {name: keys, mountPath: /etc/pvrdma, readOnly: true}
         - {name: run, mountPath: /run/openvswitch}
@@ -268,7 +272,7 @@ spec:
           # With the others the agent starts a relay while that pod is away.
           capabilities:
             drop: [ALL]
-            add: [NET_ADMIN, SETGID, SETPCAP, SETUID, SYS_CHROOT]
+            add: [NET_ADMIN, SETGID, SETPCAP, SETUID, SYS_CHROOT, SYS_RESOURCE]
         volumeMounts: *switch
       - name: plugin
         image: localhost/ovs-pvrdma:latest
@@ -289,7 +293,7 @@ spec:
           allowPrivilegeEscalation: false
           readOnlyRootFilesystem: true
           # A node's own Open vSwitch may run as another user.
-          capabilities: {drop: [ALL], add: [DAC_OVERRIDE]}
+          capabilities: {drop: [ALL], add: [DAC_OVERRIDE, SYS_RESOURCE]}
         volumeMounts:
         - *token
         - {name: keys, mountPath: /etc/pvrdma, readOnly: true}

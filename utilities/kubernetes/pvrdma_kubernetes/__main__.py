@@ -8,7 +8,7 @@ import os
 import signal
 import sys
 
-from . import Problem
+from . import Problem, oom
 
 # A module is imported only for its own commands, which keeps the others small.
 COMMANDS = {
@@ -34,6 +34,8 @@ def main() -> None:
     # Process 1 of a container ignores a signal that has no handler.
     signal.signal(signal.SIGTERM, lambda *_: os._exit(0))
     logging.basicConfig(format='%(levelname)s %(message)s', level=logging.INFO)
+    if command in ('ovsdb', 'agent', 'plugin'):
+        oom.protect()
     module = importlib.import_module('.' + COMMANDS[command][0], __package__)
     try:
         getattr(module, 'run_' + command)(**arguments)
