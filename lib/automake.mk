@@ -29,6 +29,8 @@ libpvrdma_base_la_SOURCES = \
 	lib/base/proc-text.h \
 	lib/base/range-tree.c \
 	lib/base/range-tree.h \
+	lib/base/selinux.c \
+	lib/base/selinux.h \
 	lib/base/spinlock.h \
 	lib/base/syscalls.h \
 	lib/base/tcp-silence.c \

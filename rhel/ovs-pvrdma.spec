@@ -25,6 +25,7 @@ BuildRequires:  fuse3-devel libdeflate-devel userspace-rcu-devel
 BuildRequires:  python3-docutils systemd-rpm-macros
 Requires(post): systemd
 Requires:       openssl openvswitch python3
+Recommends:     (selinux-policy-devel if selinux-policy-targeted)
 Requires:       pvrdma-run%{?_isa} = %{version}-%{release}
 
 %description

@@ -286,6 +286,7 @@ EXTRA_DIST += \
 	tests/packages/debian_guests.py \
 	tests/packages/debian_host.py \
 	tests/packages/debs.py \
+	tests/packages/enforcing.py \
 	tests/packages/guests_unit.py \
 	tests/packages/init \
 	tests/packages/libvirt_hosts.py \

@@ -10,6 +10,7 @@ utilities_pvrdma_run_CPPFLAGS = -D_GNU_SOURCE -I$(srcdir)/lib \
 	-DPVRDMA_DEFAULT_RUNDIR='"$(OVS_RUNDIR_DEFAULT)"'
 utilities_pvrdma_run_CFLAGS = $(AM_CFLAGS)
 utilities_pvrdma_run_SOURCES = \
+	lib/base/selinux.c \
 	lib/base/text.c \
 	utilities/run/elf-info.c \
 	utilities/run/elf-info.h \
@@ -100,6 +101,7 @@ utilities_pvrdma_ctl_CPPFLAGS = $(AGENT_CPPFLAGS) -I$(srcdir)/utilities \
 	-DPVRDMA_PKGLIBEXECDIR='"$(pkglibexecdir)"' \
 	-DPVRDMA_PKGDATADIR='"$(pkgdatadir)"'
 utilities_pvrdma_ctl_SOURCES = \
+	lib/base/selinux.c \
 	utilities/ctl/attach/attach.c \
 	utilities/ctl/attach/attach.h \
 	utilities/ctl/base/deadline.c \
@@ -163,6 +165,7 @@ utilities_pvrdma_ctl_SOURCES = \
 	utilities/ctl/doctor/doctor-qemu.c \
 	utilities/ctl/doctor/doctor-report.c \
 	utilities/ctl/doctor/doctor-roce.c \
+	utilities/ctl/doctor/doctor-selinux.c \
 	utilities/ctl/doctor/doctor-server.c \
 	utilities/ctl/doctor/doctor.c \
 	utilities/ctl/doctor/doctor.h \

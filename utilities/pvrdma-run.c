@@ -9,6 +9,7 @@
  * What would make that fail silently later (no agent, a program that the
  * dynamic linker does not preload into) is an error here. */
 
+#include "base/selinux.h"
 #include "tool/port-dir.h"
 #include "pvrdma-commit.h"
 #include "run/elf-info.h"
@@ -75,6 +76,9 @@ fatal_access(const char *path)
 {
     struct stat st;
 
+    if (selinux_has_denied(path)) {
+        fatal(EXIT_OURS, "%s: " SELINUX_DENIAL, path);
+    }
     if (stat(path, &st)) {
         fatal(EXIT_OURS, "%s is not accessible to user id %u: the directory "
               "is closed to it", path, (unsigned) getuid());

@@ -235,13 +235,13 @@ def ram(bed):
             echo '{shmem}' >transparent_hugepage/shmem_enabled
             echo {switch} | tee ksm/run >/sys/fs/selinux/enforce
             LIBVIRT_DEFAULT_URI='{h1.uri}' {line}""", as_user=False)
-        return re.findall('echo advise|KSM|SELinux|warning', text)
+        return re.findall('echo advise|KSM|SELinux denies|warning', text)
 
     h1 = bed.h1
     with h1.domain('vm'):
         for line, *words in ((ATTACH + 'vm --dry-run', 'echo advise', 'KSM'),
                              ('pvrdma-ctl -t 240 doctor vm || :',
-                              'echo advise', 'KSM', 'SELinux')):
+                              'echo advise', 'KSM', 'SELinux denies')):
             if 'doctor' in line:
                 h1.sh(ATTACH + 'vm; virsh start --paused vm')
             want_same(told(line, 'advise [never]', 1), words)

@@ -33,7 +33,7 @@ GUESTS = ('vm1', 'target')
 
 
 class Host(libvirt_lab.Host):
-    def __init__(self, number, what, lan):
+    def __init__(self, number, what, lan, options=''):
         self.number = number
         self.name = f'h{number}'
         self.uri = f'qemu+ssh://{self.name}/system'
@@ -42,7 +42,7 @@ class Host(libvirt_lab.Host):
         self.guests = {name: Shell(f'{self.name}-{name}', directory)
                        for name in GUESTS}
         command = what.command(f'{roots.KERNEL_OPTIONS} {clock_options(True)} '
-                               f'systemd.hostname={self.name}') + [
+                               f'systemd.hostname={self.name} {options}') + [
             '-m', '2G', '-cpu', 'qemu64,+svm,+npt',
             '-uuid', f'{number:08}-1111-4111-8111-111111111111',
             '-netdev', f'stream,id=lan,addr.type=unix,addr.path={lan.path}',
@@ -94,10 +94,11 @@ class Host(libvirt_lab.Host):
         self.machine.kill_qemu()
 
 
-def make_root(bed, folder):
+def make_root(bed, folder, *installations):
     """The packages are in /opt, and not installed."""
     root = roots.make(bed.directory / folder, image.QEMU_SUITES,
-                      f'-t {image.QEMU_SUITES[-1]} qemu-system-x86', PACKAGES)
+                      f'-t {image.QEMU_SUITES[-1]} qemu-system-x86', PACKAGES,
+                      *installations)
     guests = libvirt_lab.guests_image()
     for file in guests.kernel, guests.initramfs:
         image.install(file, root.path / IMAGES / file.name)

@@ -40,7 +40,7 @@ def upgrade(bed):
                 'pvrdma-ctl host-join tcp:10.1.0.1:6646 --switch dvs0')
         with host.domain('vm1', machine='q35', **host.guest_parts('vm1')):
             guest, written = start_with_own_disk(host)
-            version = 'ovs-appctl -t ovs-pvrdmad version'
+            version = '/proc/$(cat /run/openvswitch/ovs-pvrdmad.pid)/exe -V'
             old = host.sh(version)
 
             host.sh('dpkg -i /new/*.deb; pvrdma-cluster convert')

@@ -22,6 +22,9 @@
 #define STORED_NAME "doorbells-1"
 #define STORED_FD 3
 
+/* Of rhel/selinux.  With it, QEMU needs no access to other mounts of FUSE. */
+#define LABEL "system_u:object_r:ovs_pvrdma_doorbell_t:s0"
+
 /* A mount of a user namespace fails the page faults of a QEMU whose user that
  * namespace lacks. */
 static bool
@@ -46,9 +49,9 @@ set(int context, const char *key, const char *value)
                     value, 0);
 }
 
-/* Returns 0 or a positive errno. */
+/* 'label' is for SELinux, or NULL.  Returns 0 or a positive errno. */
 static int
-make(struct doorbell_mount *mount)
+make_with_label(struct doorbell_mount *mount, const char *label)
 {
     if (!has_all_users()) {
         return EPERM;
@@ -65,6 +68,7 @@ make(struct doorbell_mount *mount)
     if (context >= 0 && set(context, "fd", number)
         && set(context, "rootmode", "40000") && set(context, "user_id", "0")
         && set(context, "group_id", "0") && set(context, "allow_other", NULL)
+        && (!label || set(context, "context", label))
         && !syscall(SYS_fsconfig, context, FSCONFIG_CMD_CREATE, NULL, NULL,
                     0)) {
         mount->root_fd = (int) syscall(
@@ -80,6 +84,13 @@ make(struct doorbell_mount *mount)
         close(mount->fuse_fd);
     }
     return error;
+}
+
+/* The kernel refuses the label unless SELinux has our module. */
+static int
+make(struct doorbell_mount *mount)
+{
+    return make_with_label(mount, LABEL) ? make_with_label(mount, NULL) : 0;
 }
 
 static bool

@@ -11,10 +11,13 @@
 
 #include "frontend.h"
 
+#include <limits.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "base/complain.h"
+#include "base/selinux.h"
 #include "frontend/testing/checks.h"
 
 struct fe_session {
@@ -123,6 +126,18 @@ set_context(struct fe_session *session, struct fe_context *context)
     pthread_mutex_unlock(&session->context_lock);
 }
 
+static void
+explain_denial(const char *dir)
+{
+    char path[PATH_MAX];
+
+    snprintf(path, sizeof path, "%s/sock", dir);
+    complain(dir, "%s: %s", strerror(EACCES),
+             selinux_has_denied(path) ? SELINUX_DENIAL
+             : "this user may not open the port's socket; name the user or "
+               "its group in options:socket-owner of the Interface");
+}
+
 /* Says why device_open() failed with 'error' for 'device'.  Returns the errno
  * value for the program. */
 static int
@@ -137,9 +152,7 @@ explain(const struct fe_device *device, int error)
         return EAGAIN;          /* As at the limit of an rdma cgroup. */
 
     case EACCES:
-        complain(dir, "%s: this user may not open the port's socket; name "
-                 "the user or its group in options:socket-owner of the "
-                 "Interface", strerror(error));
+        explain_denial(dir);
         return error;
 
     case ECHILD:

@@ -52,7 +52,7 @@ def main(traits, *arguments):
     types = [name for name in TYPES if 'no-' + name not in traits]
     values = dict(zip(arguments, arguments[1:]))
     assert '-S' in arguments and values['-qmp'] == 'stdio', arguments
-    if 'no-board' in traits and values['-machine'] != 'none':
+    if 'no-board' in traits and values.get('-machine') != 'none':
         sys.exit('qemu: warning: harmless\nqemu: could not load PC BIOS')
     device = '-device' in values and create_device(
         json.loads(values['-device']))

@@ -80,6 +80,9 @@ class Domain:
 
 
 def ask_qemu(emulator: str, *words: str) -> str:
+    """QEMU's default, TCG, needs executable memory, which SELinux may deny."""
+    if os.access('/dev/kvm', os.R_OK | os.W_OK):
+        words += '-machine', 'accel=kvm:tcg'
     try:
         result = run(emulator, *words, timeout_s=QEMU_TIMEOUT_S)
         problem = reason(result) if result.returncode else ''

@@ -46,16 +46,3 @@ doctor_check_shared_ram(struct doctor *doctor)
                       "with a device");
     }
 }
-
-/* To be called on a host that has QEMU. */
-void
-doctor_check_selinux(struct doctor *doctor)
-{
-    if (file_has("/sys/fs/selinux/enforce", "1")) {
-        doctor_report(doctor, DOCTOR_SKIP, "selinux",
-                      "if a VM does not start, \"ausearch -m avc\" shows what "
-                      "to allow",
-                      "SELinux is enforcing; its policy must let QEMU connect "
-                      "to the sockets in /run/pvrdma-vm and map FUSE files");
-    }
-}

@@ -16,6 +16,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "base/selinux.h"
 #include "ctl/base/probe.h"
 #include "dirs.h"
 #include "openvswitch/shash.h"
@@ -49,7 +50,11 @@ check_socket(struct doctor *doctor, const char *port)
     int fd = make_unix_socket(SOCK_SEQPACKET, true, NULL, path);
     struct stat st;
 
-    if (stat(path, &st)) {
+    if (fd == -EACCES && selinux_has_denied(path)) {
+        doctor_report(doctor, DOCTOR_FAIL, "socket",
+                      "see Documentation/howto/packages.rst",
+                      "SELinux denies this process %s", path);
+    } else if (stat(path, &st)) {
         int error = errno;
 
         doctor_report(doctor, DOCTOR_FAIL, "socket",

@@ -208,7 +208,6 @@ doctor_check_qemu(struct doctor *doctor)
 
     if (qemu.program) {
         check_qemu(&qemu);
-        doctor_check_selinux(doctor);
     } else {
         doctor_report(doctor, DOCTOR_SKIP, "qemu",
                       "if this host runs VMs, name their QEMU with --qemu",

@@ -194,6 +194,7 @@ check_host(struct doctor *doctor, struct probe probes[N_LOCAL_PROBES])
     if (doctor->has_vm) {
         doctor_check_shared_ram(doctor);
     }
+    doctor_check_selinux(doctor);
     doctor_check_domains(doctor);
     doctor_check_qemu(doctor);
 }

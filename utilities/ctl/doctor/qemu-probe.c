@@ -217,10 +217,15 @@ start_qemu(struct run *run, const char *program)
     char *device = xasprintf("{\"driver\":\"vfio-user-pci\",\"socket\":"
                              "{\"type\":\"unix\",\"path\":\"%s\"}}",
                              run->address.sun_path);
+
+    /* TCG needs executable memory, which SELinux may deny. */
+    bool has_kvm = !access("/dev/kvm", R_OK | W_OK);
     const char *argv[] = {
         program, "-S", "-nodefaults", "-no-user-config", "-display", "none",
-        "-qmp", "stdio", "-machine", has_function ? "accel=tcg:kvm" : "none",
-        has_function ? "-device" : NULL, device, NULL,
+        "-qmp", "stdio", "-accel", has_kvm ? "kvm" : "tcg",
+        "-accel", has_kvm ? "tcg" : "kvm",
+        has_function ? "-device" : "-machine", has_function ? device : "none",
+        NULL,
     };
     int monitor = open_pair(run, MONITOR);
     int errors = monitor < 0 ? -1 : open_pair(run, ERRORS);
