@@ -24,10 +24,11 @@ ADDRESSES = {'h1p1': '10.8.0.11', 'h1p2': '10.8.0.12', 'h2p1': '10.8.0.21'}
 # output.
 GAPS = """(typepermissive openvswitch_t) (typepermissive ifconfig_t)
 (allow virtd_t device_t (filesystem (unmount)))
-(allow virtd_t tty_device_t (chr_file (setattr)))
+(allow virtd_t tty_device_t (chr_file (all)))
+(allow svirt_t tty_device_t (chr_file (all)))
 (allow svirt_t virt_content_t (file (map)))
 (allow svirt_t self (anon_inode (create map read write)))
-(allow container_t unconfined_t (fifo_file (getattr write)))
+(allow container_t unconfined_t (fifo_file (append getattr ioctl write)))
 """
 
 # Each port has a root for its containers, since mount points stay in it.
@@ -53,9 +54,10 @@ def make_labelled_image(bed):
 
 
 def on_port(port):
+    """A container may not write to the pipes of a process with categories."""
     return (f'{booted.H2} pvrdma-run --port {port} --' if 'h2' in port else
-            f'podman run --rm --network=host --device ovs-pvrdma/port={port} '
-            f'--rootfs /srv/{port}')
+            'runcon -l s0 env podman run --rm --network=host '
+            f'--device ovs-pvrdma/port={port} --rootfs /srv/{port}')
 
 
 def ping(host, server, attempt):
@@ -66,7 +68,7 @@ def ping(host, server, attempt):
                             f'{server} | grep listens || test -s '
                             f'{job.file}.status')
     text = attempt(f'rping -c -vV -C 3 -a {ADDRESSES[server]}')[1]
-    want(text.count('ping data') == 3, f'{text}\n{our_denials(host)}')
+    want(text.count('ping data') == 3, text)
     job.result()
     return re.findall(r': (\w+), channel \d', host.sh(
         'ovs-appctl -t ovs-pvrdmad pvrdma/history'))[-1]
@@ -77,10 +79,11 @@ def count(host, counter):
                        + counter))
 
 
-def our_denials(host):
-    """Leaves all denials in the host's log of commands."""
-    return re.findall('.*denied.*ovs_pvrdma.*',
-                      host.sh('dmesg -c | grep permissive=0 || :'))
+def check_denials(host):
+    """None may name our types.  libibverbs itself causes one in a container,
+    which shows that the log has them."""
+    text = host.sh('dmesg -c | grep permissive=0')
+    want('netlink_rdma_socket' in text and 'ovs_pvrdma' not in text, text)
 
 
 def doctor(host):
@@ -143,7 +146,7 @@ def container(bed):
 
     # As after a boot, the policy has to label the new directories.
     host.sh('systemctl stop ovs-pvrdmad; dmesg -C; '
-            'rm -r /run/openvswitch/pvrdma /run/pvrdma-vm; '
+            'rm -rf /run/openvswitch/pvrdma /run/pvrdma-vm; '
             'systemctl restart ovs-pvrdmad pvrdma-cluster')
     want('with the module' in doctor(host), 'the doctor misses the module')
 
@@ -156,8 +159,7 @@ def container(bed):
         counts = count(host, 'tunnel_dialed'), count(host,
                                                      'far_stream_relayed')
         want(counts == (n_tunnels, n_relayed), f'trust={trust}: {counts}')
-    denials = our_denials(host)
-    want(not denials, denials)
+    check_denials(host)
 
 
 @case('confined-qemu', "packages - a confined QEMU uses its port",
@@ -175,6 +177,5 @@ def qemu(bed):
     want(ping(host, 'h2p1', guest.attempt) == 'tcp', 'another path')
     host.sh('virsh destroy vm1')
     host.machine.wait_until('! systemctl is-active pvrdma-vm@vm1')
-    denials = our_denials(host)
-    want(not denials, denials)
+    check_denials(host)
     bed.stack.close()
