@@ -56,6 +56,7 @@ send_msg(const struct cm_conn *conn, struct cm_msg msg)
         return;
     }
     msg.version = CM_MSG_VERSION;
+    msg.flags |= CM_MSG_KNOWS_SUMS;
     msg.from = htonl(conn->number);
     msg.to = htonl(conn->peer_number);
     memcpy(out.own_gid, conn->own_gid, sizeof out.own_gid);
@@ -131,6 +132,19 @@ cm_conn_finish(struct cm_conn *conn, int error)
                                      .error = htonl(error) });
 }
 
+static void
+send_back(struct cm_table *table, const struct port_msg_cm *in,
+          struct cm_msg back)
+{
+    struct port_msg_cm out = { .size = sizeof back };
+
+    memcpy(out.own_gid, in->own_gid, sizeof out.own_gid);
+    memcpy(out.peer_gid, in->peer_gid, sizeof out.peer_gid);
+    memcpy(out.peer, in->peer, sizeof out.peer);
+    memcpy(out.data, &back, sizeof back);
+    table->ops->send(table, &out);
+}
+
 /* Answers 'msg', which came in 'in', without a connection: a DREQ with a DREP,
  * and anything else with a REJ.  'error' is as for cm_conn_finish(). */
 void
@@ -143,13 +157,8 @@ cm_table_refuse(struct cm_table *table, const struct port_msg_cm *in,
                            .reason = dreq ? 0 : reason,
                            .from = msg->to, .to = msg->from,
                            .error = htonl(error) };
-    struct port_msg_cm out = { .size = sizeof back };
 
-    memcpy(out.own_gid, in->own_gid, sizeof out.own_gid);
-    memcpy(out.peer_gid, in->peer_gid, sizeof out.peer_gid);
-    memcpy(out.peer, in->peer, sizeof out.peer);
-    memcpy(out.data, &back, sizeof back);
-    table->ops->send(table, &out);
+    send_back(table, in, back);
 }
 
 /* Events.  The adapter may free the connection, so each is its function's last
@@ -286,6 +295,8 @@ handle_msg(struct cm_conn *conn, const struct cm_msg *msg)
     enum cm_state state = conn->state;
 
     conn->n_failed = 0;
+    conn->heard.flags = (conn->heard.flags & ~CM_MSG_KNOWS_SUMS)
+                        | (msg->flags & CM_MSG_KNOWS_SUMS);
     if (msg->kind == CM_MSG_REP) {
         handle_rep(conn, msg);
     } else if (msg->kind == CM_MSG_REJ && error) {
@@ -321,6 +332,9 @@ is_from_peer(struct cm_conn *conn, const struct port_msg_cm *in,
             || msg->kind == CM_MSG_REJ)) {
         memcpy(conn->peer, in->peer, sizeof conn->peer);
         conn->peer_number = ntohl(msg->from);
+        list_remove(&conn->peer_node);
+        list_push_back(cm_table_by_peer(conn->table, conn->peer),
+                       &conn->peer_node);
     }
     return same(conn->peer, in->peer) && conn->peer_number == ntohl(msg->from);
 }
@@ -357,6 +371,71 @@ handle_gone(struct cm_table *table, const struct port_msg_cm *in)
     }
 }
 
+/* Sums. */
+
+#define FOR_EACH_BY_PEER(CONN, LIST) \
+    LIST_FOR_EACH_SAFE (struct cm_conn, CONN, peer_node, LIST)
+
+static bool
+is_summed(const struct cm_conn *conn, const uint8_t peer[PORT_CM_ID_SIZE],
+          const uint8_t own_gid[16], const uint8_t peer_gid[16])
+{
+    return conn->state == CM_ESTABLISHED
+           && conn->heard.flags & CM_MSG_KNOWS_SUMS && same(conn->peer, peer)
+           && cm_conn_joins(conn, own_gid, peer_gid);
+}
+
+/* Sends one KEEP for 'first' and the other connections with its peer. */
+static void
+send_sum(struct cm_conn *first)
+{
+    struct list *list = cm_table_by_peer(first->table, first->peer);
+    uint32_t n = 0, sum = 0;
+
+    FOR_EACH_BY_PEER (conn, list) {
+        if (is_summed(conn, first->peer, first->own_gid, first->peer_gid)) {
+            n++;
+            sum += cm_msg_term(conn->number, conn->peer_number);
+            conn->n_ticks = 0;
+        }
+    }
+    send_msg(first, (struct cm_msg) { .kind = CM_MSG_KEEP,
+                                      .flags = n > 1 ? CM_MSG_SUM : 0,
+                                      .qpn = htonl(n), .psn = htonl(sum) });
+}
+
+/* Handles the peer's sum, its answer to ours, or the return of either. */
+static void
+handle_sum(struct cm_table *table, const struct port_msg_cm *in,
+           const struct cm_msg *msg)
+{
+    struct list *list = cm_table_by_peer(table, in->peer);
+    bool differs = msg->flags & CM_MSG_SUM_DIFFERS;
+    uint32_t n = 0, sum = 0;
+
+    FOR_EACH_BY_PEER (conn, list) {
+        if (!is_summed(conn, in->peer, in->own_gid, in->peer_gid)) {
+            continue;
+        }
+        if (in->error) {
+            handle_failure(conn, in, msg);
+        } else {
+            n++;
+            sum += cm_msg_term(conn->peer_number, conn->number);
+            conn->n_failed = 0;
+            conn->owes_keep |= differs;
+        }
+    }
+    if (!in->error && !differs
+        && (n != ntohl(msg->qpn) || sum != ntohl(msg->psn))) {
+        send_back(table, in, (struct cm_msg) {
+            .version = CM_MSG_VERSION, .kind = CM_MSG_KEEP,
+            .flags = CM_MSG_KNOWS_SUMS | CM_MSG_SUM_DIFFERS,
+            .from = msg->to, .to = msg->from,
+        });
+    }
+}
+
 /* Handles 'in', which the agent has delivered or returned. */
 void
 cm_table_receive(struct cm_table *table, const struct port_msg_cm *in)
@@ -371,6 +450,10 @@ cm_table_receive(struct cm_table *table, const struct port_msg_cm *in)
         return;
     } else if (msg.kind == CM_MSG_REQ && !in->error) {
         handle_req(table, in, &msg);
+        return;
+    } else if (msg.kind == CM_MSG_KEEP
+               && msg.flags & (CM_MSG_SUM | CM_MSG_SUM_DIFFERS)) {
+        handle_sum(table, in, &msg);
         return;
     }
 
@@ -398,6 +481,30 @@ awaits_answer(const struct cm_conn *conn)
            || conn->state == CM_DREQ_SENT;
 }
 
+static void
+keep(struct cm_conn *conn)
+{
+    bool is_due = conn->n_ticks % KEEP_TICKS == 0;
+
+    if (is_due && !conn->owes_keep && conn->heard.flags & CM_MSG_KNOWS_SUMS) {
+        send_sum(conn);
+    } else if (is_due || conn->owes_keep) {
+        conn->owes_keep = false;
+        send_kind(conn, CM_MSG_KEEP);
+    }
+}
+
+/* The pause between repeats doubles twice, unless they come back undelivered
+ * and so are in no queue. */
+static bool
+is_repeat_due(const struct cm_conn *conn, unsigned int n_periods)
+{
+    unsigned int pause = n_periods < 4 ? 1 : n_periods < 8 ? 2 : 4;
+
+    return conn->n_failed || n_periods % pause == 0
+           || n_periods == MAX_REQS - 1;
+}
+
 /* Repeats the unanswered message of 'conn', once that is a whole tick old, or
  * gives up.  A peer that has acknowledged a request may take its time. */
 void
@@ -406,8 +513,8 @@ cm_conn_tick(struct cm_conn *conn)
     unsigned int period = conn->table->ops->repeat_ticks;
 
     conn->n_ticks++;
-    if (conn->state == CM_ESTABLISHED && conn->n_ticks % KEEP_TICKS == 0) {
-        send_kind(conn, CM_MSG_KEEP);
+    if (conn->state == CM_ESTABLISHED) {
+        keep(conn);
     }
     if (!awaits_answer(conn) || conn->n_ticks < 2
         || (conn->n_ticks - 2) % period) {
@@ -419,7 +526,7 @@ cm_conn_tick(struct cm_conn *conn)
         end(conn, CM_EVENT_DISCONNECTED, ETIMEDOUT);
     } else if (!knows_peer(conn) && n_sent >= MAX_REQS) {
         end(conn, CM_EVENT_UNREACHABLE, ETIMEDOUT);
-    } else {
+    } else if (is_repeat_due(conn, n_sent)) {
         send_msg(conn, conn->sent);
     }
 }

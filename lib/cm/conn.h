@@ -49,6 +49,7 @@ struct cm_conn {
     struct cm_table *table;     /* NULL: none. */
     struct list node;           /* In the table's 'conns'. */
     struct cm_conn *next[CM_N_INDEXES];         /* In its buckets. */
+    struct list peer_node;      /* In one of the table's 'by_peer'. */
 
     /* The rest is plain data.  This part is fixed by the request. */
     uint32_t number;            /* This end's: not 0, unique in the table. */
@@ -60,14 +61,16 @@ struct cm_conn {
     bool datagram;              /* It ends with the REP. */
 
     uint8_t state;              /* enum cm_state. */
+    bool owes_keep;             /* At the next tick, after a wrong sum. */
     uint8_t n_failed;           /* Undelivered since the peer was heard. */
-    uint32_t n_ticks;           /* Spent in 'state'. */
+    uint32_t n_ticks;           /* Spent in 'state', or since its last sum. */
     struct cm_msg sent;         /* The last REQ, REP, REJ or DREQ. */
 
     /* Zeros until the other end has named them. */
     uint8_t peer[PORT_CM_ID_SIZE];      /* Its session. */
     uint32_t peer_number;       /* Its 'number'. */
-    struct cm_msg heard;        /* Its REQ or REP, each field within range. */
+    struct cm_msg heard;        /* Its REQ or REP, each field within range.
+                                 * CM_MSG_KNOWS_SUMS is as last heard. */
 };
 
 /* What the other end, or the lack of one, has done to a connection. */
@@ -116,6 +119,7 @@ struct cm_table {
     uint32_t n_conns;           /* Length of 'conns'. */
     uint32_t last_number;       /* Of cm_table_new_number(). */
     struct cm_conn *buckets[CM_N_INDEXES][CM_N_BUCKETS];
+    struct list by_peer[CM_N_BUCKETS];
 };
 
 /* Runs CONN over the connections of TABLE.  The body may remove CONN. */
@@ -129,6 +133,8 @@ void cm_table_add(struct cm_table *, struct cm_conn *);
 void cm_table_remove(struct cm_conn *);
 struct cm_conn *cm_table_find(const struct cm_table *, uint32_t number);
 struct cm_conn *cm_table_first_request(const struct cm_table *, uint32_t key);
+struct list *cm_table_by_peer(struct cm_table *,
+                              const uint8_t peer[PORT_CM_ID_SIZE]);
 
 /* conn.c: what this end says. */
 void cm_conn_request(struct cm_table *, struct cm_conn *,

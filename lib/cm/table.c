@@ -29,6 +29,20 @@ cm_table_init(struct cm_table *table, const struct cm_ops *ops)
     memset(table, 0, sizeof *table);
     table->ops = ops;
     list_init(&table->conns);
+    for (size_t i = 0; i < CM_N_BUCKETS; i++) {
+        list_init(&table->by_peer[i]);
+    }
+}
+
+/* Returns a list, linked by 'peer_node', that has all connections with the
+ * session 'peer', among others. */
+struct list *
+cm_table_by_peer(struct cm_table *table, const uint8_t peer[PORT_CM_ID_SIZE])
+{
+    uint32_t key = 0;
+
+    memcpy(&key, peer, sizeof key);
+    return &table->by_peer[bucket_of(key)];
 }
 
 /* Returns a number that no connection has, or has had lately. */
@@ -46,6 +60,7 @@ cm_table_add(struct cm_table *table, struct cm_conn *conn)
 {
     conn->table = table;
     list_push_back(&table->conns, &conn->node);
+    list_push_back(cm_table_by_peer(table, conn->peer), &conn->peer_node);
     table->n_conns++;
     for (enum cm_index index = 0; index < CM_N_INDEXES; index++) {
         conn->next[index] = *head_of(conn, index);
@@ -69,6 +84,7 @@ cm_table_remove(struct cm_conn *conn)
         *link = conn->next[index];
     }
     list_remove(&conn->node);
+    list_remove(&conn->peer_node);
     conn->table->n_conns--;
     conn->table = NULL;
 }

@@ -106,13 +106,34 @@ struct cm_msg {
     uint8_t ack_timeout;        /* REQ: 4.096 us << this; 0: CM_ACK_TIMEOUT. */
     uint8_t private_size;       /* Bytes of: */
     uint8_t private_data[CM_MSG_MAX_PRIVATE];
-    uint8_t flags;              /* CM_MSG_QPN_*. */
+    uint8_t flags;              /* See below. */
 };
 
 /* In a VM's REQ or REP: 'qpn' is not that of one of its QPs on the HCA.  A
  * native endpoint must not see it, since another guest may have that number
  * there, and the endpoint would end that one's connection as stale. */
 #define CM_MSG_QPN_VIRTUAL 1
+
+/* In any message: the sender knows the next two flags. */
+#define CM_MSG_KNOWS_SUMS 2
+
+/* This KEEP stands for all established connections between the two sessions
+ * and GIDs.  'qpn' is their number, and 'psn' the sum of their cm_msg_term()s.
+ * 'from' and 'to' name one of them. */
+#define CM_MSG_SUM 4
+
+/* This KEEP answers a sum that differs from the sender's own.  The receiver is
+ * to send a plain KEEP for each connection. */
+#define CM_MSG_SUM_DIFFERS 8
+
+/* Returns the term of the connection with these numbers, in host order. */
+static inline uint32_t
+cm_msg_term(uint32_t from, uint32_t to)
+{
+    uint64_t x = ((uint64_t) from << 32 | to) * UINT64_C(0x9e3779b97f4a7c15);
+
+    return (x ^ x >> 29) * UINT64_C(0x9e3779b97f4a7c15) >> 32;
+}
 
 _Static_assert(sizeof(struct cm_msg) == 292, "no holes");
 

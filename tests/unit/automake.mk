@@ -19,6 +19,14 @@ tests_unit_test_dhcp_SOURCES = lib/frontend/vm/net/dhcp.c \
 	tests/unit/vm/test-dhcp.c
 endif
 
+# The KEEPs of rdma_cm connections.
+if HAVE_CUNIT
+check_PROGRAMS += tests/unit/test-cm-sums
+TESTS += tests/unit/test-cm-sums
+tests_unit_test_cm_sums_LDADD = libpvrdma-base.la -lcunit
+tests_unit_test_cm_sums_SOURCES = tests/unit/cm/test-cm-sums.c
+endif
+
 # The life cycle of a VM's device.
 if HAVE_CUNIT
 check_PROGRAMS += tests/unit/test-life-cycle
