@@ -236,6 +236,27 @@ def test_backup():
     assert verdict('h1', 'vm1', '10.0.20.2') == 'none'
 
 
+def test_election():
+    def cluster(host, words):
+        return on(host, 'sh', '-c', f'pvrdma-cluster {words} 2>&1',
+                  check=False)
+
+    def set_by_leader(text):
+        said = cluster('h2', 'election-timer ' + text)
+        leader = re.search(r'this command on 10\.1\.0\.(\d)', said)
+        if leader:
+            said = cluster('h' + leader[1], 'election-timer ' + text)
+        return 'The election timer is' in said
+
+    assert 'with its unit' in cluster('h1', 'election-timer 5000')
+    for text, shown in ('9 s', 9000), ('1.5S', 1500), ('1000ms', 1000):
+        wait_for('a leader', lambda: set_by_leader(text))
+        wait_for('all servers', lambda: all(
+            f'Election timer: {shown}\n' in cluster(host, 'status')
+            for host in SERVERS))
+    assert '1000 ms' in cluster('h3', 'election-timer')
+
+
 def test_full_disk():
     """A limit on the file's size stands for a full disk."""
     def cluster(words):
