@@ -125,6 +125,26 @@ ud_dest_get(struct ud *ud, const struct wr_address *to)
     return dest;
 }
 
+/* Makes the destinations of all waiting requests known, so that the agent
+ * finds them side by side.  The home of 'ud' is held. */
+void
+ud_dest_look_ahead(struct ud *ud)
+{
+    const struct send_queue *r = &ud->qp->sq;
+
+    if (ud->looked_to - r->sent > r->head - r->sent) {
+        ud->looked_to = r->sent;
+    }
+    for (; ud->looked_to != r->head && ud->n_dests < UD_MAX_DESTS;
+         ud->looked_to++) {
+        const struct swqe *wqe = sq_entry(ud->qp, ud->looked_to);
+
+        if (wqe->opcode != WR_MALFORMED) {
+            ud_dest_get(ud, &wqe->to);
+        }
+    }
+}
+
 /* Fills 'msgs' with what the agent does not know of 'ud's destinations.
  * Returns how many. */
 static size_t

@@ -96,6 +96,7 @@ struct ud_dest *ud_dest_get(struct ud *, const struct wr_address *);
 int ud_gather(const struct qp *, const struct swqe *, struct transport_iov *,
               size_t *np, struct mr_holds *);
 void ud_stop_waiting(struct qp *, struct lane *held);
+void ud_dest_look_ahead(struct ud *);
 void ud_dest_ask(struct ud *, struct ud_dest *);
 void ud_dest_free_all(struct ud *);
 int ud_native_check(const struct qp *, const struct swqe *);

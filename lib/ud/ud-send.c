@@ -370,6 +370,7 @@ send_one(struct qp *qp, const struct swqe *wqe, struct lane *held,
         ud_dest_ask(qp->ud, dest);
     }
     if (PV_UNLIKELY(dest->state != UD_DEST_READY)) {
+        ud_dest_look_ahead(qp->ud);
         return EAGAIN;
     } else if (PV_UNLIKELY(gid_is_multicast(dest->to.dgid))) {
         return send_to_group(qp, wqe, dest, held);

@@ -119,6 +119,7 @@ struct ud {
     uint8_t *kept;              /* Payloads of requests that wait, 'mtu' bytes
                                  * for each entry of the queue; or NULL. */
     uint32_t kept_to;           /* Requests before it were looked at. */
+    uint32_t looked_to;         /* The same for ud_dest_look_ahead(). */
 
     /* Responder; guarded by rx_lock. */
     struct spinlock rx_lock;
