@@ -24,8 +24,9 @@ VLOG_DEFINE_THIS_MODULE(pvrdma_server_certificates);
 
 #define PROBE_MS 5000           /* For one handshake. */
 
-/* Between two probes of a server: usually; while a renewal is due; and while
- * the agent has no database. */
+/* Between two probes of a server: usually; while a renewal is due; and at
+ * first while the agent has no database, if the certificate may be the
+ * cause. */
 #define USUAL_MS 600000
 #define RENEWAL_MS 60000
 #define OUTAGE_MS 3000
@@ -35,6 +36,7 @@ struct server {
     struct expiry_chain chain;  /* From the last handshake. */
     struct expiry_probe probe;  /* The last one. */
     long long int probed_at;    /* time_msec() of its start. */
+    int outage_ms;              /* Doubles with each probe in an outage. */
     bool stale;                 /* It is to be probed at once. */
 };
 
@@ -85,10 +87,11 @@ get_due(const struct server *s)
     if (s->stale) {
         return 0;
     }
-    return s->probed_at + (!was_connected ? OUTAGE_MS
-                           : (ends_soon(&s->chain.leaf)
-                              || ends_soon(&s->chain.ca)) ? RENEWAL_MS
-                           : USUAL_MS);
+    if (ends_soon(&s->chain.leaf) || ends_soon(&s->chain.ca)
+        || (!was_connected && !s->probe.chain.leaf.known)) {
+        return s->probed_at + (was_connected ? RENEWAL_MS : s->outage_ms);
+    }
+    return s->probed_at + (was_connected ? USUAL_MS : RENEWAL_MS);
 }
 
 /* 'connected': the agent has a connection to the database. */
@@ -107,6 +110,8 @@ server_certificates_run(bool connected)
 
         s->stale = s->stale || stale;
         if (time_msec() >= get_due(s)) {
+            s->outage_ms = s->stale ? OUTAGE_MS
+                                    : MIN(2 * s->outage_ms, RENEWAL_MS);
             s->stale = false;
             s->probed_at = time_msec();
             expiry_probe_start(&s->probe, tls_versions_get_context(), s->name,
