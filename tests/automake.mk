@@ -55,6 +55,7 @@ TESTSUITE_AT = \
 	tests/system/multihost/far.at \
 	tests/system/multihost/hosts.at \
 	tests/system/multihost/join.at \
+	tests/system/multihost/scale.at \
 	tests/system/multihost/native.at \
 	tests/system/multihost/pods.at \
 	tests/system/multihost/rate.at \
@@ -157,6 +158,7 @@ TESTSUITE_HELPERS = \
 	tests/system/multihost/expiry.py \
 	tests/system/multihost/join.py \
 	tests/system/multihost/keys.py \
+	tests/system/multihost/scale.py \
 	tests/system/multihost/maintenance.py \
 	tests/system/multihost/operations.py \
 	tests/system/multihost/far-backlog.py \
@@ -257,6 +259,7 @@ GUESTS = \
 	tests/attach/starts.py \
 	tests/attach/topologies.py \
 	tests/attach/walk.py \
+	tests/support/jobs.py \
 	tests/support/libvirt_lab.py \
 	tests/support/new_libvirt.py \
 	tests/kvm/run \
@@ -460,6 +463,15 @@ tests_verbs_peer_LDADD = -libverbs
 noinst_PROGRAMS += tests/cm-peer
 tests_cm_peer_SOURCES = tests/programs/cm-peer.c
 tests_cm_peer_LDADD = -lrdmacm -libverbs
+
+# The programs of large jobs.
+noinst_PROGRAMS += tests/scale-queues tests/scale-rank
+tests_scale_queues_SOURCES = \
+	tests/programs/scale/queues.c \
+	tests/programs/scale/scale.h
+tests_scale_queues_LDADD = -lrdmacm -libverbs
+tests_scale_rank_SOURCES = tests/programs/scale/rank.c
+tests_scale_rank_LDADD = -libverbs
 
 # Holds the second connection of the program that preloads it.
 noinst_PROGRAMS += tests/connect-gate.so

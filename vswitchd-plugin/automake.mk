@@ -100,10 +100,14 @@ libpvrdma_agent_la_SOURCES = \
 	vswitchd-plugin/agent/channel/far-statistics.h \
 	vswitchd-plugin/agent/channel/far-stream.c \
 	vswitchd-plugin/agent/channel/far-stream.h \
+	vswitchd-plugin/agent/channel/far-timers.c \
+	vswitchd-plugin/agent/channel/far-timers.h \
 	vswitchd-plugin/agent/channel/far-transport.c \
 	vswitchd-plugin/agent/channel/far-transport.h \
 	vswitchd-plugin/agent/channel/uplink-proof.c \
 	vswitchd-plugin/agent/channel/uplink-proof.h \
+	vswitchd-plugin/agent/channel/far-visit.c \
+	vswitchd-plugin/agent/channel/far-visit.h \
 	vswitchd-plugin/agent/channel/native-channel.c \
 	vswitchd-plugin/agent/channel/native-channel.h \
 	vswitchd-plugin/agent/channel/roce-channel.c \
@@ -212,6 +216,8 @@ libpvrdma_agent_la_SOURCES = \
 	vswitchd-plugin/agent/connect/native.c \
 	vswitchd-plugin/agent/connect/native.h \
 	vswitchd-plugin/agent/connect/vm-leave.c \
+	vswitchd-plugin/agent/connect/wish-rest.c \
+	vswitchd-plugin/agent/connect/wish-rest.h \
 	vswitchd-plugin/agent/connect/wish.c \
 	vswitchd-plugin/agent/connect/wish.h \
 	vswitchd-plugin/agent/far.c \
@@ -242,6 +248,7 @@ libpvrdma_agent_la_SOURCES = \
 	vswitchd-plugin/agent/peer/peer-link.h \
 	vswitchd-plugin/agent/peer/peer-listener.c \
 	vswitchd-plugin/agent/peer/peer-listener.h \
+	vswitchd-plugin/agent/peer/peer-load.h \
 	vswitchd-plugin/agent/peer/peer-silence.c \
 	vswitchd-plugin/agent/peer/peer-silence.h \
 	vswitchd-plugin/agent/peer/peers.c \
@@ -313,12 +320,16 @@ libpvrdma_agent_la_SOURCES = \
 	vswitchd-plugin/agent/report/report.h \
 	vswitchd-plugin/agent/report/roce-report.c \
 	vswitchd-plugin/agent/report/roce-report.h \
+	vswitchd-plugin/agent/report/snapshot.c \
+	vswitchd-plugin/agent/report/snapshot.h \
 	vswitchd-plugin/agent/report/top.c \
 	vswitchd-plugin/agent/report/top.h \
 	vswitchd-plugin/agent/report/trace.c \
 	vswitchd-plugin/agent/report/trace.h \
 	vswitchd-plugin/agent/report/translations.c \
 	vswitchd-plugin/agent/report/translations.h \
+	vswitchd-plugin/agent/stream/attempt-window.c \
+	vswitchd-plugin/agent/stream/attempt-window.h \
 	vswitchd-plugin/agent/stream/dial.c \
 	vswitchd-plugin/agent/stream/direct-stream.h \
 	vswitchd-plugin/agent/stream/guest-socket.c \
@@ -354,6 +365,7 @@ libpvrdma_agent_la_SOURCES = \
 	vswitchd-plugin/agent/uplink/taps.h \
 	vswitchd-plugin/agent/uplink/uplinks.c \
 	vswitchd-plugin/agent/uplink/uplinks.h \
+	vswitchd-plugin/agent/util/deadlines.h \
 	vswitchd-plugin/agent/util/events.c \
 	vswitchd-plugin/agent/util/events.h \
 	vswitchd-plugin/agent/util/guest-pair.c \

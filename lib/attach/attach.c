@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/prctl.h>
+#include <sys/ioctl.h>
 #include <sys/socket.h>
 #include <sys/syscall.h>
 #include <sys/un.h>
@@ -322,6 +323,16 @@ bool
 attach_wants_write(const struct attach *attach)
 {
     return !list_is_empty(&attach->output) || attach->vm_state_due;
+}
+
+/* Has the agent yet to read something that it was sent? */
+bool
+attach_is_backlogged(const struct attach *attach)
+{
+    int n_bytes = 0;
+
+    return attach->state == ATTACH_UP
+           && !ioctl(attach->fd, TIOCOUTQ, &n_bytes) && n_bytes;
 }
 
 /* Asks for the MAC of the port that has 'gid'; if there is one, the answer

@@ -158,6 +158,7 @@ void attach_uninit(struct attach *);
 int attach_open_pidfd(int *fdp);
 int attach_connect(struct attach *);
 void attach_run(struct attach *);
+bool attach_is_backlogged(const struct attach *);
 bool attach_wants_write(const struct attach *);
 
 void attach_lease(struct attach *, enum port_lease_kind, uint32_t first,

@@ -8,8 +8,8 @@
  * ===================
  *
  * A denial has the errno of a file's mode, EACCES, but another remedy.
- * libselinux is not used: the endpoint library needs only libc, and a container
- * has no selinuxfs. */
+ * libselinux is not used: the endpoint library needs only libc, and a
+ * container has no selinuxfs. */
 
 #include <stdbool.h>
 

@@ -481,6 +481,16 @@ follow_bound(struct device *device, struct qp *qp, struct channel *channel,
     }
 }
 
+/* The progress thread has no timer for a wish that rests. */
+static void
+set_wish_rests(struct qp *qp, bool rests)
+{
+    if (qp->wish_rests && !rests && !qp->bound) {
+        device_kick(qp->device);
+    }
+    qp->wish_rests = rests;
+}
+
 /* BOUND: a QP's path is that channel. */
 void
 channel_handle_bound(void *device_, const struct port_msg_bound *msg)
@@ -513,6 +523,7 @@ channel_handle_bound(void *device_, const struct port_msg_bound *msg)
         qp->travels = true;
         qp_detach(qp);
     }
+    set_wish_rests(qp, false);
     atomic_store(&qp->binding.awaited, false);
 }
 
@@ -553,6 +564,7 @@ channel_handle_answer(void *device_, const struct port_msg_answer *msg)
         refusal_report_path(device, msg->reason);
     }
     qp->answered = true;
+    set_wish_rests(qp, msg->hdr.flags & PORT_ANSWER_REST);
     shadow_native_answered(qp);
     bool is_unready = msg->hdr.flags & PORT_ANSWER_UNREADY;
     if (qp->bound || (msg->answer == PORT_ANSWER_WAITING && !is_unready)) {
@@ -643,7 +655,8 @@ channel_ask_again(struct device *device, uint64_t now_ns)
                 arrival_end(qp, limbo);
             }
         }
-        if (qp && qp->wished && qp->sq.head != qp->sq.tail) {
+        if (qp && qp->wished && !qp->wish_rests
+            && qp->sq.head != qp->sq.tail) {
             any = true;
             if (now_ns - qp->asked_ns
                 >= get_ask_interval_ns(qp, limbo->map.n)) {
@@ -653,6 +666,9 @@ channel_ask_again(struct device *device, uint64_t now_ns)
     }
     spin_unlock(&limbo->lock);
 
+    if (n_ask && attach_is_backlogged(&device->attach)) {
+        return true;            /* The last wishes may be among that. */
+    }
     /* They stay where they are: the mutex is ours. */
     for (size_t i = 0; i < n_ask && device->attach.state == ATTACH_UP
          && !device->down; i++) {
@@ -956,6 +972,9 @@ channel_handle_host_lost(void *device, const struct port_msg_host_lost *msg)
         if (lane) {
             spin_lock(&lane->lock);
             lane_stream_set_patience(lane, msg->patience_ms * CLOCK_NS_PER_MS);
+            if (msg->hdr.flags & PORT_HOST_BUSY) {
+                lane_stream_renew_grace(lane);
+            }
             spin_unlock(&lane->lock);
         }
     }

@@ -100,6 +100,19 @@ lane_stream_set_patience(struct lane *lane, uint64_t patience_ns)
     s->patience_ns = patience_ns;
 }
 
+/* Follows PORT_HOST_BUSY on 'lane', which is held. */
+void
+lane_stream_renew_grace(struct lane *lane)
+{
+    struct lane_stream *s = &lane->stream;
+
+    if (lane_stream_is_over(lane)
+        && !atomic_load_explicit(&lane->device->fails_fast,
+                                 memory_order_relaxed)) {
+        s->broken_ns = s->lost_ns = clock_now_ns();
+    }
+}
+
 /* Asks the transport of 'lane', which is held, whether it delivers. */
 static void
 look_for_silence(struct lane *lane, uint64_t now_ns)

@@ -157,6 +157,7 @@ void lane_packets_run_timers(struct lane *, uint64_t now_ns);
 void lane_stream_over(struct lane *, int error);
 void lane_stream_report(struct device *, struct lane *);
 void lane_stream_resume(struct lane *);
+void lane_stream_renew_grace(struct lane *);
 void lane_stream_set_patience(struct lane *, uint64_t patience_ns);
 void lane_stream_run_timers(struct lane *, uint64_t now_ns);
 

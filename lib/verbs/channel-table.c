@@ -102,7 +102,7 @@ wish(struct device *device, struct qp *qp, uint32_t channel)
 
     memcpy(msg.peer_gid, qp->attr.dgid, sizeof msg.peer_gid);
     qp->wished = true;
-    qp->answered = false;
+    qp->answered = qp->wish_rests = false;
     qp->refused_error = 0;
     qp->asked_ns = clock_now_ns();
     if (!session_owns_qpn(device, qp->qpn)) {
@@ -110,7 +110,8 @@ wish(struct device *device, struct qp *qp, uint32_t channel)
     }
     attach_notify_flags(&device->attach, &msg.hdr, PORT_MSG_CONNECT,
                         sizeof msg,
-                        (qp->travels ? PORT_CONNECT_TRAVELS : 0)
+                        PORT_CONNECT_CAN_REST
+                        | (qp->travels ? PORT_CONNECT_TRAVELS : 0)
                         | (qp->travels && channel_is_untouched(qp)
                            ? PORT_CONNECT_UNTOUCHED : 0)
                         | (qp->pd->is_kernels ? PORT_CONNECT_KERNEL : 0));

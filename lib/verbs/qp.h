@@ -337,6 +337,7 @@ struct qp {
     struct qp_left left;        /* Device's mutex. */
     struct shadow_qp *native;   /* Made with the QP, or NULL: see
                                  * shadow-native.c.  Device's mutex's. */
+    bool wish_rests;            /* PORT_ANSWER_REST.  The mutex's. */
     bool answered;              /* The agent answered the last wish... */
     int refused_error;          /* ...and, if not 0, refused it.  Device's
                                  * mutex's. */

@@ -23,7 +23,12 @@
  * host: the request may be acknowledged already, or a proxy acknowledges it.
  * So the agent says when the host at the other end of a tcp channel does not
  * answer.  From then on a request's retry budget runs once nothing has come
- * from the peer for 'patience_ms'.  A new agent starts with 0. */
+ * from the peer for 'patience_ms'.  A new agent starts with 0.
+ *
+ * With PORT_HOST_BUSY in 'hdr.flags' the successors of the channel's broken
+ * streams wait in the agents' queues, and the time for them starts again.  An
+ * older endpoint sees only an unchanged 'patience_ms'. */
+#define PORT_HOST_BUSY 1
 struct port_msg_host_lost {
     struct port_msg_hdr hdr;
     uint32_t channel;

@@ -308,10 +308,13 @@ struct port_msg_release {
  * no binding numbers ignores it.
  *
  * With PORT_CONNECT_KERNEL the QP is of a guest's kernel, and is not to be
- * offloaded if its peer is a port. */
+ * offloaded if its peer is a port.
+ *
+ * With PORT_CONNECT_CAN_REST the endpoint knows PORT_ANSWER_REST. */
 #define PORT_CONNECT_TRAVELS 1
 #define PORT_CONNECT_KERNEL 2
 #define PORT_CONNECT_UNTOUCHED 4
+#define PORT_CONNECT_CAN_REST 8
 #define PORT_DISCONNECT_TRAVELS 1
 
 enum port_qp_type {             /* As enum ibv_qp_type counts. */
@@ -457,9 +460,13 @@ struct port_msg_stream {
  * nothing, and nothing that it sent was acknowledged.
  *
  * With PORT_ANSWER_UNREADY, WAITING has no other cause than the peer's QP,
- * which is in INIT or names another QP.  That runs the retry budget. */
+ * which is in INIT or names another QP.  That runs the retry budget.
+ *
+ * With PORT_ANSWER_REST the agents are working on the wish.  The endpoint does
+ * not repeat it before the next ANSWER or BOUND, which comes unasked. */
 #define PORT_ANSWER_AGAIN 1
 #define PORT_ANSWER_UNREADY 2
+#define PORT_ANSWER_REST 4
 enum port_answer {
     PORT_ANSWER_WAITING = 1,    /* The target exists, names us not yet. */
     PORT_ANSWER_NO_TARGET = 2,  /* No such GID or QP, or it is in RESET or

@@ -12,6 +12,7 @@ tests_unit_test_agent_CPPFLAGS = $(AGENT_CPPFLAGS) -I$(srcdir)/tests
 tests_unit_test_agent_SOURCES = \
 	tests/unit/agent/test-agent.c \
 	tests/unit/agent/test-agent.h \
+	tests/unit/agent/test-attempt-window.c \
 	tests/unit/agent/test-claims.c \
 	tests/unit/agent/test-events.c \
 	tests/unit/agent/test-far-share.c \

@@ -10,8 +10,9 @@
 #include "agent/channel/channel.h"
 #include "agent/channel/far-channel.h"
 #include "agent/channel/far-direct.h"
-#include "agent/channel/far-ipsec.h"
+#include "agent/channel/far-timers.h"
 #include "agent/channel/far-transport.h"
+#include "agent/channel/far-visit.h"
 #include "agent/channel/uplink-proof.h"
 #include "agent/cluster/cluster.h"
 #include "agent/cluster/dead-hosts.h"
@@ -24,6 +25,7 @@
 #include "agent/connect/far-wish.h"
 #include "agent/connect/hca-relay.h"
 #include "agent/connect/marks.h"
+#include "agent/connect/wish-rest.h"
 #include "agent/peer/data-paths.h"
 #include "agent/peer/ipsec.h"
 #include "agent/peer/own-address.h"
@@ -252,6 +254,7 @@ far_run(void)
 {
     if (ipsec_run()) {
         sources_follow_ipsec();
+        far_timers_wake_all();
         if (uplinks_count()) {
             registry_refresh_soon();
         }
@@ -274,8 +277,8 @@ far_run(void)
     direct_dial_run();
     direct_listen_run();
     data_paths_run();
-    far_channel_run();
-    far_ipsec_run();
+    far_visit_run();
+    far_wish_run();
     uplink_proof_run();
     far_resolve_run();
     far_mcast_run();
@@ -295,7 +298,8 @@ far_wait(void)
     direct_listen_wait();
     ipsec_wait();
     data_paths_wait();
-    far_channel_wait();
+    far_visit_wait();
+    wish_rest_wait();
     uplink_proof_wait();
     far_resolve_wait();
     far_mcast_wait();

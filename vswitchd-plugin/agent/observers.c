@@ -6,6 +6,7 @@
 #include "agent/observers.h"
 
 #include "agent/channel/channel.h"
+#include "agent/channel/far-timers.h"
 #include "agent/channel/native-channel.h"
 #include "agent/channel/roce-channel.h"
 #include "agent/cluster/cluster.h"
@@ -34,6 +35,7 @@ static void
 session_caught_up(struct session *s)
 {
     channel_stream_catch_up(s);
+    far_timers_wake_session(s);
     mcast_catch_up(s);
     if (s->roce) {
         roce_channel_recheck();

@@ -83,3 +83,27 @@ appctl_reply(struct unixctl_conn *conn, const char *text)
     unixctl_command_reply(conn, escaped);
     free(escaped);
 }
+
+/* These two are appctl_reply() in halves, of which another process can run the
+ * first.  That takes 'text', and returns a malloc()ed one. */
+char *
+appctl_prepare(struct unixctl_conn *conn, char *text)
+{
+    if (compat_unixctl_wants_json(conn)) {
+        return text;
+    }
+
+    char *escaped = host_names_apply(escape_string(text, TEXT_LINES));
+    free(text);
+    return escaped;
+}
+
+void
+appctl_reply_prepared(struct unixctl_conn *conn, const char *text)
+{
+    if (compat_unixctl_wants_json(conn)) {
+        appctl_reply(conn, text);
+    } else {
+        unixctl_command_reply(conn, text);
+    }
+}

@@ -13,6 +13,7 @@ int
 main(void)
 {
     CU_SuiteInfo suites[] = {
+        { "attempt-window", NULL, NULL, NULL, NULL, attempt_window_tests },
         { "claims", NULL, NULL, NULL, NULL, claims_tests },
         { "events", NULL, NULL, NULL, NULL, events_tests },
         { "far-share", NULL, NULL, NULL, NULL, far_share_tests },

@@ -33,7 +33,8 @@
 /* More than any answer may take. */
 #define LONG_MS 20000
 
-static struct port port;
+static char port_name[] = "p1";
+static struct port port = { .name = port_name };
 static struct session session = { .port = &port };
 static struct channel_far far;
 static struct channel channel;
@@ -48,6 +49,7 @@ static uint32_t broken_generation;      /* In the last "broken". */
 static bool said_current;
 
 static bool remote_is_known;
+static bool is_behind;
 static int tunnel_error;
 static int n_dialed;
 static struct tunnel_purpose dialed;
@@ -136,6 +138,44 @@ data_paths_get_lasting_error(const char *host OVS_UNUSED)
 
 void
 peers_want(const char *host OVS_UNUSED)
+{
+}
+
+void
+peers_note_backlog(const char *host OVS_UNUSED)
+{
+}
+
+void
+peers_note_stream(const char *host OVS_UNUSED)
+{
+}
+
+bool
+peers_is_behind(const char *host OVS_UNUSED)
+{
+    return is_behind;
+}
+
+bool
+peers_makes_streams(const char *host)
+{
+    return peers_is_behind(host);
+}
+
+bool
+session_has_unread(const struct session *s OVS_UNUSED)
+{
+    return false;
+}
+
+void
+far_timers_wake(const struct channel *c OVS_UNUSED)
+{
+}
+
+void
+far_timers_wake_all(void)
 {
 }
 
@@ -246,12 +286,16 @@ direct_dial(struct session *s, const struct tunnel_purpose *purpose,
 static void
 begin(void)
 {
+    for (int i = 0; i < PORT_CHANNEL_MAX_LANES; i++) {
+        attempt_end(&far.streams[i].attempt, false);
+    }
+    is_behind = false;
     far = (struct channel_far) { .host = "h2", .driver = true };
     channel = (struct channel) { .path = PORT_PATH_TCP, .n_lanes = 1,
                                  .far = &far };
     channel.ends[0].session = &session;
     for (int i = 0; i < PORT_CHANNEL_MAX_LANES; i++) {
-        far_stream_init(&far.streams[i], true);
+        far_stream_init(&channel, i);
     }
     port.options.trust_host = true;
     far_stream_resume(&channel, PORT_RESUME_TCP);
@@ -419,6 +463,46 @@ test_far_stream_black_hole(void)
     far_stream_uninit(&channel, 0);
 }
 
+/* An agent that is behind is not asked again, up to a bound. */
+static void
+test_far_stream_behind(void)
+{
+    begin();
+    is_behind = true;
+    far_stream_broken(&channel, 0, 5);
+    far_stream_run(&channel, time_msec() + LONG_MS);
+    CU_ASSERT_EQUAL(n_said, 1);
+    answer();
+    CU_ASSERT_TRUE(dialed.is_delayed(&dialed));
+    far_stream_run(&channel, time_msec() + PEER_LOAD_MAX_WAIT_MS);
+    CU_ASSERT_EQUAL(n_said, 2);
+    CU_ASSERT_FALSE(dialed.is_delayed(&dialed));
+}
+
+/* No deadline runs in the queue, and an answer there is an old one. */
+static void
+test_far_stream_queued(void)
+{
+    static struct attempt others[ATTEMPT_WINDOW];
+
+    begin();
+    for (size_t i = 0; i < ARRAY_SIZE(others); i++) {
+        attempt_begin(&others[i], far.host, port.name, false);
+    }
+    far_stream_broken(&channel, 0, 5);
+    far_stream_run(&channel, time_msec() + LONG_MS);
+    said_generation = far.streams[0].wanted_generation;
+    answer();
+    CU_ASSERT_EQUAL(n_said + n_dialed, 0);
+    for (size_t i = 0; i < ARRAY_SIZE(others); i++) {
+        attempt_end(&others[i], false);
+    }
+    far_stream_start_queued();
+    CU_ASSERT_EQUAL(n_said, 1);
+    far_stream_run(&channel, time_msec() + LONG_MS);
+    CU_ASSERT_EQUAL(n_said, 2);
+}
+
 int
 main(void)
 {
@@ -430,6 +514,8 @@ main(void)
         { "unread", test_far_stream_unread },
         { "clocks differ", test_far_stream_clocks_differ },
         { "black hole", test_far_stream_black_hole },
+        { "behind", test_far_stream_behind },
+        { "queued", test_far_stream_queued },
         CU_TEST_INFO_NULL,
     };
     CU_SuiteInfo suites[] = {

@@ -39,6 +39,7 @@ const struct channel_observer *channel_observer;
 
 static struct vlog_rate_limit rl = VLOG_RATE_LIMIT_INIT(5, 20);
 
+static uint64_t seqno;
 static struct hmap channels_by_id = HMAP_INITIALIZER(&channels_by_id);
 static struct hmap channels_by_uuid = HMAP_INITIALIZER(&channels_by_uuid);
 static uint32_t last_id;
@@ -49,6 +50,20 @@ const struct hmap *
 channel_get_all(void)
 {
     return &channels_by_id;
+}
+
+/* Returns a number that grows when a channel opens or ends, or gets another
+ * end or path. */
+uint64_t
+channel_get_seqno(void)
+{
+    return seqno;
+}
+
+void
+channel_note_change(void)
+{
+    seqno++;
 }
 
 struct channel *
@@ -238,6 +253,7 @@ channel_alloc(const uint8_t uuid[TICKET_ID_SIZE], uint64_t shm_size)
 void
 channel_set_end(struct channel *c, int side, struct session *s)
 {
+    channel_note_change();
     c->ends[side].session = s;
     if (!c->loop || !side) {
         ovs_list_push_back(&s->ends, &c->ends[side].node);
@@ -256,6 +272,7 @@ channel_destroy(struct channel *c)
             ovs_list_remove(&c->ends[side].node);
         }
     }
+    channel_note_change();
     hmap_remove(&channels_by_id, &c->id_node);
     hmap_remove(&channels_by_uuid, &c->uuid_node);
     if (c->loop_fd >= 0) {

@@ -151,6 +151,8 @@ struct channel_observer {
 extern const struct channel_observer *channel_observer;
 
 const struct hmap *channel_get_all(void);
+uint64_t channel_get_seqno(void);
+void channel_note_change(void);
 #define CHANNEL_FOR_EACH_SAFE(CHANNEL)                                  \
     HMAP_FOR_EACH_SAFE (CHANNEL, id_node, channel_get_all())
 

@@ -10,9 +10,12 @@
 #include "agent/channel/channel-private.h"
 #include "agent/channel/far-channel.h"
 #include "agent/channel/far-stream.h"
+#include "agent/channel/far-timers.h"
 #include "agent/channel/far-transport.h"
+#include "heap.h"
 
 struct channel_far {
+    struct heap_node timer;     /* Of far-timers.c. */
     char *host;
     char *port;                 /* "" after a resumption, until the
                                  * database says it. */
@@ -20,7 +23,8 @@ struct channel_far {
     bool driver;                /* Do we open its streams? */
     struct far_stream streams[PORT_CHANNEL_MAX_LANES];  /* By lane. */
     struct far_transport transport;
-    long long int since;        /* time_msec() when it was asked for. */
+    long long int since;        /* time_msec() when it was asked for, plus
+                                 * its time in the agents' queues. */
     long long int gone_at;      /* When its port's absence will count; 0: it
                                  * is there. */
     uint32_t patience_ms;       /* Of the last HOST_LOST. */

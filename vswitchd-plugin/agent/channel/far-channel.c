@@ -24,7 +24,6 @@
 #include "agent/peer/peers.h"
 #include "agent/port/registry.h"
 #include "agent/port/session.h"
-#include "openvswitch/poll-loop.h"
 #include "openvswitch/vlog.h"
 #include "timeval.h"
 #include "util.h"
@@ -42,10 +41,6 @@ static struct vlog_rate_limit rl = VLOG_RATE_LIMIT_INIT(5, 20);
 /* The same for a port that follows its VM.  Either of the VM's hosts may say
  * it, after an outage or an agent's restart. */
 #define VM_GONE_MS 15000
-
-/* A channel that was asked for and not opened for so long is given up: the
- * endpoints ask again. */
-#define OPEN_MS 10000
 
 /* Programs may run on although the cluster takes their host for dead. */
 #define DEAD_PATIENCE_MS 1000
@@ -153,8 +148,9 @@ add_far(struct channel *c, const char *host, const char *port,
     c->far->driver = driver;
     c->far->since = time_msec();
     for (int i = 0; i < PORT_CHANNEL_MAX_LANES; i++) {
-        far_stream_init(&c->far->streams[i], driver);
+        far_stream_init(c, i);
     }
+    far_timers_add(c);
 }
 
 /* Makes the record of a channel of 's', which is at side 0 if we drive. */
@@ -302,6 +298,7 @@ learn_port(struct channel *c)
     if (path_is_at(d.dst, far->host, NULL)) {
         free(far->port);
         far->port = xstrdup(d.dst->name);
+        channel_note_change();
     }
 }
 
@@ -355,13 +352,15 @@ far_channel_lacks_tunnel(const struct channel *c)
     int error = c ? data_paths_get_lasting_error(c->far->host) : 0;
 
     return error && error != EMSGSIZE && !far_channel_is_open(c)
-           && c->far->streams[0].machine.n_pauses;
+           && (c->far->streams[0].machine.n_pauses
+               || attempt_follows_failure(&c->far->streams[0].attempt));
 }
 
 /* Our endpoint has 'c' now. */
 void
 far_channel_opened(struct channel *c)
 {
+    channel_note_change();
     tell_gids(c);
     channel_observer->opened(c);
 }
@@ -426,6 +425,7 @@ far_channel_uninit(struct channel *c)
         for (int i = 0; i < PORT_CHANNEL_MAX_LANES; i++) {
             far_stream_uninit(c, i);
         }
+        far_timers_remove(c);
         free(far->host);
         free(far->port);
         free(far);
@@ -477,67 +477,6 @@ far_channel_resume(struct channel *c, const struct ticket_body *body,
     learn_port(c);
     far_stream_resume(c, flags);
     peers_want(host);
-}
-
-/* Running. */
-
-void
-far_channel_run(void)
-{
-    long long int now = time_msec();
-    struct channel *c;
-
-    HMAP_FOR_EACH_SAFE (c, id_node, channel_get_all()) {
-        struct channel_far *far = c->far;
-
-        if (!far) {
-            continue;
-        }
-        if (c->hca && c->hca->again_due) {
-            c->hca->again_due = false;
-            far_hca_send_again(c);
-        }
-        if (c->hca && c->hca->revoke_at && now >= c->hca->revoke_at) {
-            const char *problem = far_hca_get_problem(c);
-
-            channel_revoke(c, problem ? problem : "the uplink is gone",
-                           "not all QPs have left in time", false);
-        } else if (!far_channel_is_open(c) && now >= far->since + OPEN_MS) {
-            channel_revoke(c, "the peer's host is not reached",
-                           "no stream came about", true);
-        } else if (far->gone_at && now >= far->gone_at) {
-            channel_revoke(c, "the peer's port is gone",
-                           "the peer's port is gone from its host", false);
-        } else {
-            far_stream_run(c, now);
-            far_transport_run(c);
-        }
-    }
-}
-
-void
-far_channel_wait(void)
-{
-    const struct channel *c;
-
-    HMAP_FOR_EACH (c, id_node, channel_get_all()) {
-        const struct channel_far *far = c->far;
-
-        if (!far) {
-            continue;
-        }
-        if (!far_channel_is_open(c)) {
-            poll_timer_wait_until(far->since + OPEN_MS);
-        }
-        if (c->hca && c->hca->revoke_at) {
-            poll_timer_wait_until(c->hca->revoke_at);
-        }
-        if (far->gone_at) {
-            poll_timer_wait_until(far->gone_at);
-        }
-        far_stream_wait(c);
-        far_transport_wait(c);
-    }
 }
 
 /* What another host's agent says of channels. */
@@ -664,6 +603,7 @@ answer_hca(const char *host, struct channel *c)
 
     if (!far_channel_is_open(c)) {
         far_hca_hand_over(c);
+        channel_note_change();
     }
     far_put_number(json, "lane", 0);
     far_put_number(json, "generation", 0);
@@ -834,6 +774,7 @@ far_channel_handle_opened(struct channel *c, const struct json *params)
     } else if (c->far->driver && !far_channel_is_open(c)
                && far_hca_take(c, params)) {
         far_hca_hand_over(c);
+        channel_note_change();
         channel_observer->opened(c);
     }
 }
@@ -915,6 +856,7 @@ far_channel_awaits(struct channel *c)
     }
     if (!far->gone_at) {
         far->gone_at = time_msec() + (is_vm ? VM_GONE_MS : GONE_MS);
+        far_timers_wake(c);
     }
     return time_msec() < far->gone_at;
 }

@@ -58,8 +58,6 @@ bool far_channel_awaits(struct channel *);
 void far_channel_host_up(const char *host);
 void far_channel_replace_streams(const char *host);
 void far_channel_let_go(void);
-void far_channel_run(void);
-void far_channel_wait(void);
 
 /* Handles a message about a channel that has an end at the sending host. */
 typedef void far_channel_handler(struct channel *, const struct json *params);

@@ -15,7 +15,6 @@
 #include "agent/stream/direct-stream.h"
 #include "common/appctl.h"
 #include "common/value.h"
-#include "openvswitch/poll-loop.h"
 #include "util.h"
 #include "wire/chan-stream.h"
 
@@ -280,7 +279,7 @@ handle_retry(struct unixctl_conn *conn, int argc OVS_UNUSED,
             s->machine.direct = (struct stream_backoff) { .retry_at = 0 };
         }
     }
-    poll_immediate_wake();
+    far_timers_wake_all();
     appctl_reply(conn, NULL);
 }
 

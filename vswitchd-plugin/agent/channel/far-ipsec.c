@@ -44,27 +44,21 @@ check_stream(struct channel *c, unsigned int lane,
     }
 }
 
-/* Checks each stream that is new, or older than the policies. */
+/* Checks each stream of 'c' that is new, or older than the policies. */
 void
-far_ipsec_run(void)
+far_ipsec_check(struct channel *c)
 {
     unsigned int seqno = ipsec_get_seqno();
-    struct channel *c = NULL;
 
-    if (!seqno) {
-        return;
-    }
-    HMAP_FOR_EACH (c, id_node, channel_get_all()) {
-        for (int i = 0; c->far && !c->hca && i < c->n_lanes; i++) {
-            struct far_stream *s = &c->far->streams[i];
-            const struct remote_host *host
-                = s->ipsec_seqno != seqno ? remote_host_lookup(c->far->host)
-                                          : NULL;
+    for (int i = 0; seqno && !c->hca && i < c->n_lanes; i++) {
+        struct far_stream *s = &c->far->streams[i];
+        const struct remote_host *host
+            = s->ipsec_seqno != seqno ? remote_host_lookup(c->far->host)
+                                      : NULL;
 
-            if (host) {
-                s->ipsec_seqno = seqno;
-                check_stream(c, i, host);
-            }
+        if (host) {
+            s->ipsec_seqno = seqno;
+            check_stream(c, i, host);
         }
     }
 }

@@ -11,8 +11,10 @@
  * that goes round a new policy ends at once, because that successor may wait
  * for keys.
  *
- * Place: far.c. */
+ * Place: far-visit.c. */
 
-void far_ipsec_run(void);
+struct channel;
+
+void far_ipsec_check(struct channel *);
 
 #endif /* agent/channel/far-ipsec.h */

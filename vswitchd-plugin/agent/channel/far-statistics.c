@@ -125,6 +125,7 @@ far_statistics_handle_held(struct session *s, const struct port_msg_hdr *hdr,
             && tcp_stats_init(&stream->stats, fds[0])) {
             stream->fd = fds[0];
             stream->ipsec_seqno = 0;
+            far_timers_wake(c);
             fds[0] = -1;
         }
     }

@@ -22,10 +22,10 @@
 #include "agent/port/session.h"
 #include "agent/stream/direct-stream.h"
 #include "coverage.h"
-#include "openvswitch/poll-loop.h"
 #include "openvswitch/vlog.h"
 #include "timeval.h"
 #include "util.h"
+#include "wire/port-msg-faults.h"
 
 VLOG_DEFINE_THIS_MODULE(pvrdma_far_stream);
 
@@ -40,21 +40,27 @@ static struct vlog_rate_limit rl = VLOG_RATE_LIMIT_INIT(5, 20);
  * fail. */
 #define BLACK_HOLE_MS 60000
 
+/* Less than the 4 s that an endpoint always gives a broken stream. */
+#define TURN_CHECK_MS 2000
+
 BUILD_ASSERT_DECL(STREAM_ATTEMPT_MS
                   > DIRECT_STREAM_ENDPOINT_MS + TUNNEL_TICKET_MS);
 
 void
-far_stream_init(struct far_stream *s, bool drives)
+far_stream_init(struct channel *c, unsigned int lane)
 {
-    *s = (struct far_stream) { .machine.drives = drives, .fd = -1 };
+    c->far->streams[lane] = (struct far_stream) {
+        .channel = c, .machine.drives = c->far->driver, .fd = -1,
+    };
 }
 
-/* Ends the stream. */
+/* Ends the stream, and gives up the lane's place in the window. */
 void
 far_stream_uninit(struct channel *c, unsigned int lane)
 {
     struct far_stream *s = &c->far->streams[lane];
 
+    attempt_end(&s->attempt, false);
     if (s->fd >= 0) {
         far_statistics_sample_lane(c, lane);
         shutdown(s->fd, SHUT_RDWR);
@@ -149,12 +155,53 @@ tunnel_would_hang(const struct channel *c, unsigned int lane)
            && has_black_hole(c) && !is_outdated(c, lane);
 }
 
+/* Is 'purpose' of 'c', which may be NULL, over?  Another stream may have come
+ * for the same one, since several tickets can be out. */
+static bool
+is_stale(const struct channel *c, const struct tunnel_purpose *purpose)
+{
+    if (!c || !c->far) {
+        return true;
+    }
+    const struct far_stream *s = &c->far->streams[purpose->lane];
+    return purpose->generation != s->wanted_generation || s->attempt.is_queued
+           || !stream_machine_takes(&s->machine, STREAM_MADE);
+}
+
+/* Returns true if the running attempt of 'lane' may wait for one of the
+ * agents.  This one is behind if the check comes late, or if it finds unread
+ * messages of the endpoint twice in a row. */
+static bool
+check_delay(struct channel *c, unsigned int lane, long long int now)
+{
+    struct far_stream *s = &c->far->streams[lane];
+    const struct session *session = far_own_session(c);
+    bool has_unread = !session->n_queued && session_has_unread(session);
+
+    if (now >= s->check_at + PEER_LOAD_TELL_MS
+        || (has_unread && s->had_unread)) {
+        peers_note_backlog(c->far->host);
+    }
+    s->had_unread = has_unread;
+    s->check_at = now + PEER_LOAD_TELL_MS;
+    return now < s->started_at + PEER_LOAD_MAX_WAIT_MS
+           && peers_is_behind(c->far->host);
+}
+
+static bool
+is_delayed(const struct tunnel_purpose *purpose)
+{
+    struct channel *c = channel_lookup_uuid(purpose->channel);
+
+    return !is_stale(c, purpose) && check_delay(c, purpose->lane, time_msec());
+}
+
 /* Returns what the tunnel has to know of the next stream for 'lane'. */
 static struct tunnel_purpose
 get_purpose(const struct channel *c, unsigned int lane)
 {
     const struct remote_host *host = remote_host_lookup(c->far->host);
-    struct tunnel_purpose purpose = { .lane = lane,
+    struct tunnel_purpose purpose = { .lane = lane, .is_delayed = is_delayed,
                                       .is_narrow = has_black_hole(c) };
 
     memcpy(purpose.channel, c->uuid, sizeof purpose.channel);
@@ -237,18 +284,77 @@ send_broken(const struct channel *c, unsigned int lane, bool current)
 }
 
 static void
+note_start(struct far_stream *s, long long int now)
+{
+    s->started_at = now;
+    s->had_unread = false;
+    s->check_at = now + PEER_LOAD_TELL_MS;
+    s->machine.deadline = now + STREAM_ATTEMPT_MS;
+}
+
+/* The window has let the attempt of 'lane' run. */
+static void
+start(struct channel *c, unsigned int lane, long long int now)
+{
+    struct far_stream *s = &c->far->streams[lane];
+
+    if (s->queued_at) {
+        c->far->since += now - s->queued_at;
+        s->queued_at = 0;
+    }
+    note_start(s, now);
+    if (!ask(c, lane, now)) {
+        far_direct_forget_failure(&s->direct);
+        stream_machine_step(&s->machine, STREAM_FAILED, now);
+        attempt_end(&s->attempt, true);
+    }
+}
+
+/* Retry budgets may run while a stream is replaced, so that goes first.  A
+ * channel of path hca has no stream, and needs no window. */
+static void
+start_or_queue(struct channel *c, unsigned int lane, long long int now)
+{
+    struct far_stream *s = &c->far->streams[lane];
+
+    if (c->hca || attempt_begin(&s->attempt, c->far->host,
+                                far_own_session(c)->port->name,
+                                s->machine.state == STREAM_REPLACING)) {
+        start(c, lane, now);
+    } else {
+        s->machine.deadline = STREAM_NEVER;
+        s->queued_at = s->queued_at ? s->queued_at : now;
+    }
+}
+
+/* Starts the attempts for which others have made room. */
+void
+far_stream_start_queued(void)
+{
+    for (struct attempt *a; (a = attempt_window_next());) {
+        struct far_stream *s = CONTAINER_OF(a, struct far_stream, attempt);
+
+        start(s->channel, s - s->channel->far->streams, time_msec());
+        far_timers_wake(s->channel);
+    }
+}
+
+static void
 step(struct channel *c, unsigned int lane, enum stream_event event,
      long long int now)
 {
-    struct stream_machine *m = &c->far->streams[lane].machine;
-    enum stream_action action = stream_machine_step(m, event, now);
+    struct far_stream *s = &c->far->streams[lane];
+    enum stream_action action = stream_machine_step(&s->machine, event, now);
 
+    if (event != STREAM_NO_EVENT) {
+        far_timers_wake(c);
+    }
+    if (!stream_machine_is_attempting(&s->machine)) {
+        attempt_end(&s->attempt, true);
+    }
     switch (action) {
     case STREAM_ASK:
-        if (!ask(c, lane, now)) {
-            far_direct_forget_failure(&c->far->streams[lane].direct);
-            stream_machine_step(m, STREAM_FAILED, now);
-        }
+        start_or_queue(c, lane, now);
         break;
     case STREAM_CANCEL:
         send_later(c, lane);
@@ -354,6 +460,9 @@ hand_over(struct channel *c, unsigned int lane, int fd, uint32_t generation,
     s->since = time_msec();
     s->is_narrow = false;
     s->ipsec_seqno = 0;
+    s->broken_at = 0;
+    peers_note_stream(c->far->host);
+    far_timers_wake(c);
     stream_machine_take(&s->machine, kind, s->since);
     s->fd = fcntl(guest_fd, F_DUPFD_CLOEXEC, 0);
     c->generations[lane] = first && !lane ? 0 : generation;     /* CHANNEL. */
@@ -378,19 +487,6 @@ hand_over(struct channel *c, unsigned int lane, int fd, uint32_t generation,
         far_channel_opened(c);
     }
     return 0;
-}
-
-/* Is 'purpose' of 'c', which may be NULL, over?  Another stream may have come
- * for the same one, since several tickets can be out. */
-static bool
-is_stale(const struct channel *c, const struct tunnel_purpose *purpose)
-{
-    if (!c || !c->far) {
-        return true;
-    }
-    const struct far_stream *s = &c->far->streams[purpose->lane];
-    return purpose->generation != s->wanted_generation
-           || !stream_machine_takes(&s->machine, STREAM_MADE);
 }
 
 /* A stream that was expected or dialed is there, or is not. */
@@ -492,6 +588,7 @@ far_stream_expect(struct channel *c, unsigned int lane, uint32_t generation,
     s->wanted_generation = purpose.generation = generation;
     step(c, lane, far_get_bool(params, "upgrade") ? STREAM_ASKED_UPGRADE
                                                   : STREAM_ASKED, time_msec());
+    note_start(s, time_msec());
     if (far_direct_get_open(c, lane, params)) {
         direct_listen(far_own_session(c), &purpose,
                       far_direct_has_probes(params), send_opened, direct_done);
@@ -512,6 +609,7 @@ far_stream_dial(struct channel *c, unsigned int lane,
     struct direct_offer offer;
 
     if (!c->far->driver || !stream_machine_takes(&s->machine, STREAM_FAILED)
+        || s->attempt.is_queued
         || !far_get_number(params, "generation", UINT32_MAX,
                            &purpose.generation)
         || purpose.generation != s->wanted_generation) {
@@ -546,6 +644,12 @@ void
 far_stream_broken(struct channel *c, unsigned int lane, uint32_t generation)
 {
     if (c->path == PORT_PATH_TCP && generation >= c->generations[lane]) {
+        struct far_stream *s = &c->far->streams[lane];
+
+        if (!s->broken_at) {
+            s->broken_at = time_msec();
+            s->check_at = s->broken_at + PEER_LOAD_TELL_MS;
+        }
         /* After a restart the generation is the endpoint's to know. */
         c->generations[lane] = generation;
         data_paths_suspect(c->far->host);
@@ -597,6 +701,60 @@ widen(struct channel *c, unsigned int lane, long long int now)
     }
 }
 
+static bool
+is_running(const struct far_stream *s)
+{
+    return stream_machine_is_attempting(&s->machine) && !s->attempt.is_queued;
+}
+
+/* Does 's' lack a stream, and wait for the driver to start an attempt? */
+static bool
+awaits_turn(const struct far_stream *s)
+{
+    return s->machine.drives
+           ? s->machine.state == STREAM_REPLACING && s->attempt.is_queued
+           : s->machine.state == STREAM_DOWN && !s->machine.n_pauses;
+}
+
+/* Keeps the retry budgets on a broken stream from running out. */
+static void
+ask_for_patience(struct channel *c, unsigned int lane, long long int now)
+{
+    struct far_stream *s = &c->far->streams[lane];
+    struct session *session = far_own_session(c);
+
+    if (s->broken_at && now < s->broken_at + PEER_LOAD_MAX_WAIT_MS
+        && session->knows_faults && session->n_queued < SESSION_MAX_BEHIND) {
+        struct port_msg_host_lost msg = { .channel = c->id,
+                                          .patience_ms = c->far->patience_ms };
+
+        port_msg_init(&msg.hdr, PORT_MSG_HOST_LOST, sizeof msg, 0);
+        msg.hdr.flags = PORT_HOST_BUSY;
+        session_send(session, &msg, sizeof msg, NULL, 0);
+    }
+}
+
+/* Extends the deadlines of 'lane' if it waits for the agents themselves. */
+static void
+excuse_delay(struct channel *c, unsigned int lane, long long int now)
+{
+    struct far_stream *s = &c->far->streams[lane];
+
+    if (now < s->check_at) {
+        return;
+    }
+    if (awaits_turn(s)) {
+        s->check_at = now + TURN_CHECK_MS;
+        if (peers_makes_streams(c->far->host)) {
+            ask_for_patience(c, lane, now);
+        }
+    } else if (is_running(s) && check_delay(c, lane, now)) {
+        s->machine.deadline = now + STREAM_ATTEMPT_MS;
+        c->far->since = now;
+        ask_for_patience(c, lane, now);
+    }
+}
+
 void
 far_stream_run(struct channel *c, long long int now)
 {
@@ -606,22 +764,31 @@ far_stream_run(struct channel *c, long long int now)
         if (m->state != STREAM_CLOSED) {
             const struct stream_facts f = get_facts(c, lane);
 
+            excuse_delay(c, lane, now);
             step(c, lane, stream_machine_poll(m, &f, now), now);
             widen(c, lane, now);
         }
     }
 }
 
-void
-far_stream_wait(const struct channel *c)
+/* Returns when far_stream_run() is due, unless a fact changes. */
+long long int
+far_stream_get_due(const struct channel *c)
 {
+    long long int due = STREAM_NEVER;
+
     for (int lane = 0; lane < PORT_CHANNEL_MAX_LANES; lane++) {
-        const struct stream_machine *m = &c->far->streams[lane].machine;
+        const struct far_stream *s = &c->far->streams[lane];
 
-        if (m->state != STREAM_CLOSED) {
+        if (s->machine.state != STREAM_CLOSED) {
             const struct stream_facts f = get_facts(c, lane);
+            long long int poll_at = stream_machine_next_poll(&s->machine, &f);
 
-            poll_timer_wait_until(stream_machine_next_poll(m, &f));
+            due = MIN(due, poll_at);
+        }
+        if (is_running(s) || awaits_turn(s)) {
+            due = MIN(due, s->check_at);
         }
     }
+    return due;
 }

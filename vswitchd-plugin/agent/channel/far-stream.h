@@ -17,8 +17,8 @@
  * An endpoint that could do with a lane more says so; the agent that does not
  * drive passes it on ("want-lane"), and the driver opens the next one.
  *
- * Place: far-channel.c has the channels, and calls far_stream_run() for
- * each of them.
+ * Place: far-channel.c has the channels, and far-visit.c calls
+ * far_stream_run() for each that is due.
  *
  * Trust: as there. */
 
@@ -27,6 +27,7 @@
 
 #include "agent/channel/far-direct.h"
 #include "agent/peer/tcp-stats.h"
+#include "agent/stream/attempt-window.h"
 #include "agent/stream/stream-machine.h"
 #include "openvswitch/json.h"
 #include "wire/port-msg.h"
@@ -35,17 +36,24 @@ struct channel;
 
 /* At our end. */
 struct far_stream {
+    struct channel *channel;    /* Immutable. */
     struct stream_machine machine;
     struct far_direct direct;
 
     /* The stream in use. */
     int fd;                     /* Our duplicate, to revoke; -1: none. */
     long long int since;        /* time_msec(); 0: before this agent. */
+    long long int broken_at;    /* When its end was reported, or 0. */
     struct tcp_stats stats;     /* Of its connection to the other host. */
     bool is_narrow;             /* This agent has asked for small segments. */
     unsigned int ipsec_seqno;   /* Of the policies that it has passed. */
 
     /* The stream that is being made. */
+    struct attempt attempt;     /* The driver's place in the window. */
+    long long int queued_at;    /* When it last had to wait there. */
+    long long int started_at;   /* When the attempt began to run. */
+    long long int check_at;     /* The next check for a backlog. */
+    bool had_unread;            /* The session, at the last such check. */
     uint32_t wanted_generation;
     enum stream_kind asked;     /* The driver's; NONE after the answer. */
     bool answered;              /* Has the other agent ever expected one? */
@@ -58,7 +66,7 @@ far_stream_is_open(const struct far_stream *s)
     return s->machine.socket != STREAM_NONE;
 }
 
-void far_stream_init(struct far_stream *, bool drives);
+void far_stream_init(struct channel *, unsigned int lane);
 void far_stream_uninit(struct channel *, unsigned int lane);
 void far_stream_resume(struct channel *, uint16_t flags);
 uint16_t far_stream_get_flags(const struct channel *, unsigned int lane);
@@ -79,6 +87,7 @@ void far_stream_host_up(struct channel *);
 void far_stream_renew(struct channel *, unsigned int lane);
 void far_stream_replace(struct channel *);
 void far_stream_run(struct channel *, long long int now);
-void far_stream_wait(const struct channel *);
+long long int far_stream_get_due(const struct channel *);
+void far_stream_start_queued(void);
 
 #endif /* agent/channel/far-stream.h */

@@ -16,7 +16,6 @@
 #include "agent/port/registry.h"
 #include "agent/uplink/uplinks.h"
 #include "agent/util/history.h"
-#include "openvswitch/poll-loop.h"
 #include "random.h"
 #include "timeval.h"
 #include "util.h"
@@ -185,6 +184,7 @@ begin(struct channel *c, enum far_transport_goal goal,
     const struct uplink *u = uplinks_get_active(bridge_of(c));
     struct far_transport_lane *l = lane_of(c, msg->lane);
 
+    far_timers_wake(c);
     l->goal = goal;
     l->attempt = msg->attempt;
     l->uplink = msg->uplink = uplink_get_digest(u);
@@ -204,8 +204,10 @@ begin(struct channel *c, enum far_transport_goal goal,
 static void
 note_change(struct channel *c)
 {
+    far_timers_wake(c);
     if (c->by_hca != (lane_of(c, 0)->use != STREAM_ADAPTER_UNUSED)) {
         c->by_hca = !c->by_hca;
+        channel_note_change();
         history_add("channel %"PRIu32" of %s to %s of host %s: from %s", c->id,
                     far_own_session(c)->port->name, c->far->port, c->far->host,
                     c->by_hca ? "tcp to hca (transport)" : "hca to tcp");
@@ -427,6 +429,7 @@ far_transport_want(struct channel *c, enum far_transport_goal goal)
         t->wanted = goal;
         t->digest = p->digest;
         t->hold_until = time_msec() + HOLD_MS;
+        far_timers_wake(c);
     }
     return c->by_hca;
 }
@@ -502,6 +505,7 @@ far_transport_recheck(struct channel *c)
         if (l->goal && !may_go_on(c, l)) {
             if (l->use) {
                 l->use = STREAM_ADAPTER_OUTDATED;
+                far_timers_wake(c);
             } else {
                 backoff->n_failures = 0;
                 end_attempt(c, i, ECANCELED);
@@ -524,9 +528,8 @@ far_transport_get_next_attempt(const struct channel *c, unsigned int lane)
 {
     const struct far_transport *t = &c->far->transport;
 
-    if (!t->wanted || t->lanes[lane].goal
-        || far_own_session(c)->n_queued >= SESSION_MAX_BEHIND
-        || !peers_is_up(c->far->host)) {
+    if (!t->wanted || t->lanes[lane].goal || !peers_is_up(c->far->host)
+        || session_is_behind(far_own_session(c))) {
         return STREAM_NEVER;
     }
 
@@ -562,14 +565,6 @@ far_transport_run(struct channel *c)
     if (t->hold_until && time_msec() >= t->hold_until) {
         t->hold_until = 0;
         note_change(c);
-    }
-}
-
-void
-far_transport_wait(const struct channel *c)
-{
-    if (c->far->transport.hold_until) {
-        poll_timer_wait_until(c->far->transport.hold_until);
     }
 }
 

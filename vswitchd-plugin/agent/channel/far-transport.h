@@ -78,7 +78,6 @@ void far_transport_give_up(struct channel *, unsigned int lane);
 void far_transport_note_stream(struct channel *, unsigned int lane);
 
 void far_transport_run(struct channel *);
-void far_transport_wait(const struct channel *);
 void far_transport_uninit(struct channel *);
 
 session_handler far_transport_handle;

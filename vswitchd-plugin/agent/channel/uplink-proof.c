@@ -7,6 +7,7 @@
 
 #include <stdlib.h>
 
+#include "agent/channel/far-timers.h"
 #include "agent/cluster/remote-hosts.h"
 #include "agent/port/registry.h"
 #include "agent/stream/relay-cause.h"
@@ -113,6 +114,9 @@ set_state(struct uplink_proof *p, enum uplink_proof_state state)
 void
 uplink_proof_note(struct uplink_proof *p, int error, uint16_t mtu)
 {
+    if (p->state != UPLINK_PROOF_PASSED) {
+        far_timers_wake_all();  /* Any channel may send the next probe. */
+    }
     p->next_probe = time_msec();
     if (!error) {
         p->mtu = mtu;

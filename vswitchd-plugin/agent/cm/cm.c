@@ -67,13 +67,20 @@ static long long int due = LLONG_MAX;   /* When the first has waited. */
 
 static const uint8_t nobody[PORT_CM_ID_SIZE];
 
-/* Returns 'msg', of a session of 'port', for another host: "cm" in
+/* Returns 'msg', of a session of 'port', for 'host': "cm" in
  * Documentation/ref/agents.rst. */
 static struct json *
-cm_msg_to_json(const struct port_msg_cm *msg, const struct port *port)
+cm_msg_to_json(const struct port_msg_cm *msg, const struct port *port,
+               const char *host)
 {
     struct json *json = json_object_create();
+    size_t n_bytes = msg->size;
 
+    if (peers_has_level(host, PEERS_LEVEL_LOAD)) {
+        while (n_bytes && !msg->data[n_bytes - 1]) {
+            n_bytes--;
+        }
+    }
     json_object_put_string(json, "switch", port->bridge);
     json_object_put_string(json, "port", port->name);
     far_put_gid(json, "gid", msg->own_gid);
@@ -83,7 +90,7 @@ cm_msg_to_json(const struct port_msg_cm *msg, const struct port *port)
     far_put_number(json, "service", msg->service);
     far_put_number(json, "tries", msg->tries);
     far_put_number(json, "size", msg->size);
-    far_put_bytes(json, "data", msg->data, msg->size);
+    far_put_bytes(json, "data", msg->data, n_bytes);
     json_object_put(json, "gone",
                     json_boolean_create(msg->hdr.flags & PORT_CM_GONE));
     return json;
@@ -93,6 +100,9 @@ cm_msg_to_json(const struct port_msg_cm *msg, const struct port *port)
 static bool
 cm_msg_from_json(const struct json *json, struct port_msg_cm *msg)
 {
+    const char *data = far_get_string(json, "data");
+    size_t n_bytes = data ? strlen(data) / 2 : 0;
+
     memset(msg, 0, sizeof *msg);
     msg->hdr.flags = far_get_bool(json, "gone") ? PORT_CM_GONE : 0;
     return far_get_gid(json, "gid", msg->own_gid)
@@ -103,7 +113,8 @@ cm_msg_from_json(const struct json *json, struct port_msg_cm *msg)
            && far_get_number(json, "service", UINT32_MAX, &msg->service)
            && far_get_number(json, "tries", CM_MAX_TRIES, &msg->tries)
            && far_get_number(json, "size", sizeof msg->data, &msg->size)
-           && far_get_bytes(json, "data", msg->data, msg->size);
+           && n_bytes <= msg->size
+           && far_get_bytes(json, "data", msg->data, n_bytes);
 }
 
 /* Who takes part. */
@@ -475,7 +486,7 @@ route(struct cm_end *end, const struct port_msg_cm *msg, const char **hostp)
     if (!peers_is_up(*hostp)) {
         return EAGAIN;
     }
-    peers_send(*hostp, "cm", cm_msg_to_json(msg, port));
+    peers_send(*hostp, "cm", cm_msg_to_json(msg, port, *hostp));
     return 0;
 }
 

@@ -95,6 +95,8 @@ connect_handle_connect(struct session *s, const struct port_msg_hdr *hdr,
         }
         return;
     }
+    w->rest.is_told = false;
+    w->can_rest = msg->hdr.flags & PORT_CONNECT_CAN_REST;
     w->is_untouched = msg->hdr.flags & PORT_CONNECT_UNTOUCHED;
     if (w->state == WISH_PENDING && w->travels && w->binding
         && same_wish(w, msg)) {
@@ -103,6 +105,8 @@ connect_handle_connect(struct session *s, const struct port_msg_hdr *hdr,
     }
     wish_unbind(w, "the peer connects anew");
     if (w->state != WISH_PENDING || !same_wish(w, msg)) {
+        wish_rest_end(w);
+        w->rest.n_rests = 0;
         w->order = ++last_order;
         w->no_hca = false;
         w->hca_error = 0;

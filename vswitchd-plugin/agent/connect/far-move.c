@@ -175,6 +175,7 @@ far_move_repeat(const struct wish *w)
         if (c->hca && c->far && far_channel_is_open(c)
             && !strcmp(c->far->host, w->far_host)) {
             c->hca->again_due = true;
+            far_timers_wake(c);
             poll_immediate_wake();
         }
     }
@@ -230,6 +231,7 @@ far_move_recheck(struct channel *c)
         && (elsewhere || d.answer == PORT_ANSWER_WAITING)) {
         if (!c->hca->revoke_at) {
             c->hca->revoke_at = time_msec() + LEAVE_MS;
+            far_timers_wake(c);
         }
         return true;
     } else if (!problem) {

@@ -28,6 +28,7 @@
 #include "common/escape.h"
 #include "hash.h"
 #include "openvswitch/vlog.h"
+#include "timeval.h"
 #include "util.h"
 #include "wire/chan-msg.h"
 
@@ -61,6 +62,7 @@ struct far_wish {
     bool claims;                /* It is bound to 'channel' since before. */
     bool is_untouched;          /* As struct wish's. */
     bool is_on_hca;             /* Its QP is, or may still be, offloaded. */
+    bool is_quiet;              /* As struct wish's. */
     uint32_t resumption;        /* enum resumption. */
     uint8_t channel[TICKET_ID_SIZE];
 };
@@ -170,6 +172,12 @@ send_wish_as(struct wish *w, enum resumption resumption)
     }
     if (w->travels && w->is_untouched) {
         json_object_put(json, "untouched", json_boolean_create(true));
+    }
+
+    /* The first of two QPs always finds its peer unready. */
+    w->is_quiet = w->rest.since && w->rest.n_rests == 1;
+    if (w->is_quiet) {
+        json_object_put(json, "quiet", json_boolean_create(true));
     }
     peers_send(w->far_host, "wish", json);
 }
@@ -345,6 +353,30 @@ far_wish_follow_peer(struct wish *w, const struct path_decision *d)
         far_wish_await(w);
     }
     return follows;
+}
+
+/* Ends each rest whose pause is over, unless its wish waits in a queue. */
+void
+far_wish_run(void)
+{
+    long long int now = time_msec();
+
+    for (struct wish *w; (w = wish_rest_get_due(now));) {
+        const struct far_wish *fw = find_peer(w);
+        bool is_matched = fw && name_each_other(w, fw);
+        bool waits = w->state == WISH_PENDING && w->far_host;
+
+        if (waits && (is_matched ? peers_makes_streams(w->far_host)
+                                 : peers_is_behind(w->far_host))
+            && wish_rest_extend(w, now)) {
+            continue;
+        }
+        wish_rest_end(w);
+        wish_tell_rest(w);
+        if (waits && w->is_quiet && !is_matched) {
+            far_wish_send(w);
+        }
+    }
 }
 
 /* May the other host have bound the peer of 'w', which is pending, already? */
@@ -542,8 +574,9 @@ void
 far_wish_evaluate(struct wish *w, const struct path_decision *d, bool asked)
 {
     const char *host = d->dst->host->name;
-    bool again = (!w->far_host || strcmp(w->far_host, host)
-                  || strcmp(w->far_port, d->dst->name) || asked);
+    bool is_new = (!w->far_host || strcmp(w->far_host, host)
+                   || strcmp(w->far_port, d->dst->name));
+    bool may_rest = asked && !w->claimed && !w->travels;
 
     wish_set_far(w, host, d->dst->name);
     peers_want(host);
@@ -557,7 +590,14 @@ far_wish_evaluate(struct wish *w, const struct path_decision *d, bool asked)
         free(reason);
         return;
     }
-    if (again) {
+    if (may_rest && w->rest.since && !is_new) {
+        wish_tell_rest(w);
+        return;
+    }
+    if (may_rest) {
+        wish_rest_begin(w);
+    }
+    if (is_new || asked) {
         far_wish_send(w);
     }
     struct far_wish *fw = far_wish_lookup(host, w->session->port->bridge,
@@ -571,6 +611,9 @@ far_wish_evaluate(struct wish *w, const struct path_decision *d, bool asked)
         wish_answer(w, PORT_ANSWER_WAITING, asked, "the peer is asked",
                     reason);
         free(reason);
+    }
+    if (may_rest) {
+        wish_tell_rest(w);
     }
 }
 
@@ -645,6 +688,7 @@ parse_wish(const char *host, const struct json *params, struct far_wish *fw)
     fw->claims = far_get_bytes(params, "channel", fw->channel,
                                sizeof fw->channel);
     fw->is_untouched = far_get_bool(params, "untouched");
+    fw->is_quiet = far_get_bool(params, "quiet");
     fw->is_on_hca = far_get_bool(params, "on_hca");
     far_get_number(params, "resumption", RESUMPTION_JOINED, &fw->resumption);
     fw->hca = far_get_bool(params, "hca");
@@ -789,7 +833,9 @@ evaluate_far(const struct far_wish *fw)
         if (w && w->state == WISH_ORPHAN && name_each_other(w, fw)) {
             wish_call_back(w);
         }
-        send_unready(fw, wish_target_is_awaited(port, s, w));
+        if (!fw->is_quiet) {
+            send_unready(fw, wish_target_is_awaited(port, s, w));
+        }
     } else if (w ? !name_each_other(w, fw) : !alive) {
         far_binding_refute(fw->end.host, fw->channel, fw->peer_qpn, fw->qpn);
     }
@@ -973,6 +1019,10 @@ far_wish_host_up(const char *host)
             HMAP_FOR_EACH (w, node, &s->wishes) {
                 if (w->far_host && !strcmp(w->far_host, host)
                     && w->state != WISH_ORPHAN) {
+                    if (w->state == WISH_PENDING && !w->travels) {
+                        wish_rest_begin(w);
+                        wish_tell_rest(w);
+                    }
                     far_wish_send(w);
                 }
             }

@@ -47,6 +47,7 @@ void far_wish_await(struct wish *);
 bool far_wish_follow_peer(struct wish *, const struct path_decision *);
 void far_wish_gone(const struct wish *);
 void far_wish_unbound(const struct wish *, const char *reason, bool travels);
+void far_wish_run(void);
 bool far_wish_is_being_bound(const struct wish *);
 bool far_wish_peer_is_resuming(const struct wish *);
 bool far_wish_peer_can_hca(const struct wish *);

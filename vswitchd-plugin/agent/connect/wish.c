@@ -141,9 +141,28 @@ answer(struct wish *w, enum port_answer code, uint16_t flags, bool asked,
     w->answer = code;
     wish_set_state(w, WISH_PENDING, "%s", reason);
     port_msg_init(&msg.hdr, PORT_MSG_ANSWER, sizeof msg, 0);
-    msg.hdr.flags = flags;
+    if (code != PORT_ANSWER_WAITING || flags) {
+        wish_rest_end(w);
+    }
+    w->rest.is_told = w->rest.since && w->can_rest;
+    msg.hdr.flags = flags | (w->rest.is_told ? PORT_ANSWER_REST : 0);
     text_copy(msg.reason, guest_reason, sizeof msg.reason);
     session_send(w->session, &msg, sizeof msg, NULL, 0);
+}
+
+/* Tells the endpoint of 'w' whether the wish rests, unless it knows. */
+void
+wish_tell_rest(struct wish *w)
+{
+    struct port_msg_answer msg = { .qpn = w->qpn,
+                                   .answer = PORT_ANSWER_WAITING };
+
+    if (w->rest.is_told != (w->rest.since && w->can_rest)) {
+        w->rest.is_told = !w->rest.is_told;
+        port_msg_init(&msg.hdr, PORT_MSG_ANSWER, sizeof msg, 0);
+        msg.hdr.flags = w->rest.is_told ? PORT_ANSWER_REST : 0;
+        session_send(w->session, &msg, sizeof msg, NULL, 0);
+    }
 }
 
 /* Answers 'w', which is not bound, unless it was told so already and nobody
@@ -389,6 +408,7 @@ void
 wish_destroy(struct wish *w, const char *reason)
 {
     wish_unbind(w, reason);
+    wish_rest_end(w);
     wish_set_no_room(w, false);
     far_wish_gone(w);
     hmap_remove(&w->session->wishes, &w->node);
@@ -411,6 +431,7 @@ wish_join(struct wish *w, struct wish *peer, struct channel *c,
     w->claimed = 0;
     w->answer = 0;
     w->travels = false;
+    wish_rest_end(w);
     wish_set_no_room(w, false);
     counters_page_set_channel(w->session, w->qpn, c);
     ovs_list_push_back(&c->wishes, &w->channel_node);

@@ -24,6 +24,7 @@
 #include <stdint.h>
 #include <string.h>
 
+#include "agent/connect/wish-rest.h"
 #include "openvswitch/compiler.h"
 #include "openvswitch/hmap.h"
 #include "openvswitch/list.h"
@@ -62,10 +63,13 @@ struct wish {
     bool travels;               /* It, or its peer, was bound before, and goes
                                  * on in another session. */
     bool is_untouched;          /* PORT_CONNECT_UNTOUCHED. */
+    bool can_rest;              /* PORT_CONNECT_CAN_REST. */
 
     /* Where that is, if on another host. */
     char *far_host;             /* NULL: it is not, or not known yet. */
     char *far_port;
+    struct wish_rest rest;
+    bool is_quiet;              /* That host was asked for no "unready". */
 
     /* What it got. */
     enum wish_state state;
@@ -109,6 +113,7 @@ void wish_answer_unready(struct wish *, bool is_patient, bool asked);
 bool wish_target_is_awaited(const struct port *, const struct session *,
                             const struct wish *target);
 void wish_note_denial(const struct wish *, const char *reason);
+void wish_tell_rest(struct wish *);
 void wish_call_back(struct wish *);
 void wish_send_bound(const struct wish *);
 void wish_send_revoke(const struct wish *, uint32_t channel,

@@ -37,6 +37,7 @@ struct suspect {
 };
 
 static struct shash suspects = SHASH_INITIALIZER(&suspects);   /* By host. */
+static uint64_t seqno;
 
 /* A stream with 'host' has failed, or is new: one that loses only its large
  * segments hangs without a sign. */
@@ -72,7 +73,10 @@ describe(const struct remote_host *host, const struct data_probe *probe)
 static void
 take_result(struct suspect *s, const struct remote_host *host)
 {
+    int was_lasting = s->is_repeated ? s->error : 0;
+
     s->is_repeated = s->probe.error == s->error;
+    seqno += was_lasting != (s->is_repeated ? s->error : 0);
     if (!s->is_repeated) {
         s->error = s->probe.error;
         free(s->problem);
@@ -117,6 +121,7 @@ delete_suspect(struct shash_node *node)
 {
     struct suspect *s = node->data;
 
+    seqno += s->error != 0;
     data_probe_cancel(&s->probe);
     free(s->problem);
     free(s);
@@ -182,6 +187,13 @@ data_paths_get_lasting_error(const char *host)
     const struct suspect *s = shash_find_data(&suspects, host);
 
     return s && s->is_repeated ? s->error : 0;
+}
+
+/* Returns a number that grows when that error of any host changes. */
+uint64_t
+data_paths_get_seqno(void)
+{
+    return seqno;
 }
 
 /* Adds an object for each problem to 'array', for pvrdma/show. */

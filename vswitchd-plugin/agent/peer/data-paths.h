@@ -16,6 +16,8 @@
  *
  * Thread-safety: one thread. */
 
+#include <stdint.h>
+
 struct json;
 
 void data_paths_suspect(const char *host);
@@ -25,6 +27,7 @@ void data_paths_clear(void);
 
 int data_paths_get_error(const char *host);
 int data_paths_get_lasting_error(const char *host);
+uint64_t data_paths_get_seqno(void);
 void data_paths_report(struct json *array);
 
 #endif /* agent/peer/data-paths.h */

@@ -173,6 +173,7 @@ ipsec_run(void)
 {
     int error = fd < 0 ? EAGAIN : 0;
     unsigned int old_seqno = seqno;
+    bool was_known = known;
 
     while (!error) {
         error = receive();
@@ -180,7 +181,7 @@ ipsec_run(void)
     if (error != EAGAIN) {
         give_up(error);
     }
-    return seqno != old_seqno;
+    return seqno != old_seqno || known != was_known;
 }
 
 void

@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "agent/cluster/remote-hosts.h"
+#include "agent/peer/peers.h"
 #include "common/ovs-compat.h"
 #include "jsonrpc.h"
 #include "openvswitch/shash.h"
@@ -92,6 +93,7 @@ peer_link_greet(struct peer_link *link, const char *own_name)
     struct json *hello = json_object_create();
 
     json_object_put(hello, "version", json_integer_create(PEERS_VERSION));
+    json_object_put(hello, "level", json_integer_create(PEERS_LEVEL_LOAD));
     json_object_put_string(hello, "host", own_name);
     json_object_put(hello, "clock", json_integer_create(time_wall_msec()));
     json_object_put(hello, "hosts",

@@ -33,6 +33,7 @@ struct peer_link {
                                  * peer_link_begin() has seen that. */
     bool dialed;                /* By us. */
     bool greeted;               /* Their hello has come. */
+    uint32_t level;             /* Of that hello. */
     unsigned int seqno;         /* Of the session's connection that was
                                  * begun last. */
     long long int deadline;     /* For their hello; those that we accepted. */

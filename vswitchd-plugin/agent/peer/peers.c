@@ -11,12 +11,14 @@
 #include "agent/cluster/host-claim.h"
 #include "agent/cluster/remote-hosts.h"
 #include "agent/config/host-config.h"
+#include "agent/peer/far-json.h"
 #include "agent/peer/peer-link.h"
 #include "agent/peer/peer-listener.h"
 #include "agent/peer/peer-silence.h"
 #include "agent/peer/sources.h"
 #include "agent/util/history.h"
 #include "common/source-address.h"
+#include "coverage.h"
 #include "hash.h"
 #include "jsonrpc.h"
 #include "openvswitch/hmap.h"
@@ -28,6 +30,8 @@
 #include "util.h"
 
 VLOG_DEFINE_THIS_MODULE(pvrdma_peers);
+
+COVERAGE_DEFINE(peer_message_sent);
 
 static struct vlog_rate_limit rl = VLOG_RATE_LIMIT_INIT(5, 20);
 
@@ -53,10 +57,12 @@ struct peer {
     long long int up_at;        /* time_msec() when it last came up. */
     bool greeted;               /* In this round; up at its end. */
     bool look;                  /* Has it moved?  See peers_want(). */
-    long long int wanted_until;
+    long long int wanted_until; /* By this agent, which dials until then. */
+    long long int kept_until;   /* The peer's own connection stays so long. */
     long long int dial_after;   /* It broke the protocol, or is another. */
     char *why;                  /* Why it is not up, or NULL. */
     struct peer_silence silence;
+    struct peer_load load;
     unsigned int n_heard;       /* Bytes that 'link' had received last. */
 };
 
@@ -224,6 +230,7 @@ peers_send(const char *name, const char *method, struct json *params)
         json_destroy(params);
         return false;
     }
+    COVERAGE_INC(peer_message_sent);
     peer_link_send(peer->link, method, params);
     if (jsonrpc_session_get_backlog(peer->link->session) > MAX_BACKLOG) {
         VLOG_WARN_RL(&rl, "host %s: does not read what it is sent", name);
@@ -237,6 +244,56 @@ peers_is_up(const char *name)
 {
     const struct peer *peer = peer_lookup(name);
     return peer && peer->up;
+}
+
+bool
+peers_has_level(const char *name, unsigned int level)
+{
+    const struct peer *peer = peer_lookup(name);
+
+    return peer && peer->up && peer->link->level >= level;
+}
+
+/* Something that concerns the host 'name' waits in a queue of this agent. */
+void
+peers_note_backlog(const char *name)
+{
+    struct peer *peer = peer_lookup(name);
+
+    if (peer && peer_load_note_backlog(&peer->load, time_msec())
+        && peers_has_level(name, PEERS_LEVEL_LOAD)) {
+        peers_send(name, "busy", json_object_create());
+    }
+}
+
+/* An endpoint has got a stream to the host 'name'. */
+void
+peers_note_stream(const char *name)
+{
+    struct peer *peer = peer_lookup(name);
+
+    if (peer) {
+        peer->load.progress_until = time_msec() + PEER_LOAD_MEMORY_MS;
+    }
+}
+
+/* Has this agent, or that of 'name', had a backlog with the other lately? */
+bool
+peers_is_behind(const char *name)
+{
+    const struct peer *peer = peer_lookup(name);
+
+    return peer && peer->up && time_msec() < peer->load.behind_until;
+}
+
+/* Does the queue of streams to 'name' move, at whichever host it is? */
+bool
+peers_makes_streams(const char *name)
+{
+    const struct peer *peer = peer_lookup(name);
+
+    return peer && peer->up && time_msec() < MAX(peer->load.progress_until,
+                                                 peer->load.behind_until);
 }
 
 /* See peer-silence.h. */
@@ -331,6 +388,8 @@ handle_hello(struct peer_link *link, const struct json *params,
         return false;
     }
     link->greeted = true;
+    link->level = 0;
+    far_get_number(params, "level", UINT32_MAX, &link->level);
     if (known) {
         return true;
     }
@@ -355,7 +414,7 @@ handle_hello(struct peer_link *link, const struct json *params,
     ovs_list_init(&link->member.node);
     peer_link_destroy(peer->link);
     peer->link = link;
-    peer->wanted_until = time_msec() + wanted_ms;
+    peer->kept_until = time_msec() + wanted_ms;
     if (peer->up) {
         peer->up = false;       /* What was under way on the old one is. */
         ops->down(peer->name);
@@ -426,6 +485,8 @@ peer_receive(struct peer *peer)
                 why = "the agent at its address has another name, certificate "
                       "or version";
             }
+        } else if (!strcmp(msg->method, "busy")) {
+            peer_load_hear_busy(&peer->load, time_msec());
         } else {
             ops->message(peer->name, msg->method, params);
         }
@@ -433,6 +494,9 @@ peer_receive(struct peer *peer)
         if (why) {
             return why;
         }
+    }
+    if (!peer->greeted) {
+        peers_note_backlog(peer->name);
     }
     return NULL;
 }
@@ -540,6 +604,15 @@ stranger_run(struct peer_link *link)
     return ok;
 }
 
+/* Returns until when 'peer' stays without business.  A host that has dialed
+ * and hung up is not dialed back, or the two would take turns for ever. */
+static long long int
+peer_get_expiry(const struct peer *peer)
+{
+    return peer->link && !peer->link->dialed
+           ? MAX(peer->wanted_until, peer->kept_until) : peer->wanted_until;
+}
+
 /* Returns true if the path decision is to be told anew why hosts are not
  * reached. */
 bool
@@ -558,7 +631,7 @@ peers_run(void)
         if (peer->greeted) {
             continue;
         }
-        if (time_msec() >= peer->wanted_until) {
+        if (time_msec() >= peer_get_expiry(peer)) {
             if (!ops->has_business(peer->name)) {
                 peer_destroy(peer);
                 continue;
@@ -595,7 +668,7 @@ peers_wait(void)
         poll_immediate_wake();
     }
     HMAP_FOR_EACH (peer, node, &peers) {
-        poll_timer_wait_until(peer->moved ? 0 : peer->wanted_until);
+        poll_timer_wait_until(peer->moved ? 0 : peer_get_expiry(peer));
         peer_silence_wait(&peer->silence);
         if (peer->link) {
             jsonrpc_session_wait(peer->link->session);

@@ -31,10 +31,15 @@
 
 #include <stdbool.h>
 
+#include "agent/peer/peer-load.h"
 #include "openvswitch/json.h"
 
 struct host_config;
 struct sset;
+
+/* The member "level" of a hello says which additions to the protocol its
+ * sender knows.  This one has "busy", and "cm" without its trailing zeros. */
+#define PEERS_LEVEL_LOAD 1
 
 struct peers_ops {
     /* The connections to 'hosts' are up: all at once that came up in a round,
@@ -74,5 +79,12 @@ bool peers_probe(const char *host, bool dial, bool *silentp);
 void peers_refresh_reachability(void);
 const char *peers_get_problem(void);
 void peers_report(struct json *array);
+bool peers_has_level(const char *host, unsigned int level);
+
+/* See peer-load.h. */
+void peers_note_backlog(const char *host);
+void peers_note_stream(const char *host);
+bool peers_is_behind(const char *host);
+bool peers_makes_streams(const char *host);
 
 #endif /* agent/peer/peers.h */

@@ -539,7 +539,12 @@ tunnel_run(void)
         conn_close(conn, false);
     }
     LIST_FOR_EACH_SAFE (conn, member.node, &dialed) {
-        if (now >= conn->deadline) {
+        if (now < conn->deadline) {
+            continue;
+        }
+        if (conn->deadline && conn->purpose.is_delayed(&conn->purpose)) {
+            conn->deadline = now + TUNNEL_DIAL_MS;
+        } else {
             dial_done(conn, ETIMEDOUT);
         }
     }
@@ -548,8 +553,13 @@ tunnel_run(void)
             break;
         }
         ovs_list_remove(&e->node);
-        e->done(&e->purpose, -1, ETIMEDOUT);
-        free(e);
+        if (e->purpose.is_delayed(&e->purpose)) {
+            e->deadline = now + TUNNEL_TICKET_MS;
+            ovs_list_push_back(&expected, &e->node);
+        } else {
+            e->done(&e->purpose, -1, ETIMEDOUT);
+            free(e);
+        }
     }
 }
 

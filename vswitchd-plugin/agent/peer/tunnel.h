@@ -46,6 +46,10 @@ struct tunnel_purpose {
     uint32_t generation;
     char peer_ip[INET6_ADDRSTRLEN];     /* The other host's encap-ip. */
     bool is_narrow;             /* To be dialed with small segments. */
+
+    /* Has the attempt waited for the agents (peer-load.h)?  A deadline that
+     * has passed then starts again. */
+    bool (*is_delayed)(const struct tunnel_purpose *);
 };
 
 /* The stream is there, 'fd', which is the callee's, or, -1, it came to

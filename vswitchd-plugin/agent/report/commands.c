@@ -15,6 +15,7 @@
 #include "agent/report/metrics.h"
 #include "agent/report/qp-ids.h"
 #include "agent/report/report.h"
+#include "agent/report/snapshot.h"
 #include "agent/report/top.h"
 #include "agent/report/trace.h"
 #include "agent/util/history.h"
@@ -97,6 +98,33 @@ reply_json(struct unixctl_conn *conn, struct json *json)
     json_destroy(json);
 }
 
+struct listing {
+    const struct command *command;
+    const struct port *only;    /* NULL: all ports. */
+    bool as_json;
+};
+
+static char *
+write_listing(const void *listing_)
+{
+    const struct listing *listing = listing_;
+    const struct command *command = listing->command;
+    struct json *json = command->report(listing->only);
+    struct ds ds = DS_EMPTY_INITIALIZER;
+
+    if (listing->as_json) {
+        json_to_ds(json, JSSF_SORT, &ds);
+    } else {
+        json = escape_json(json);
+        command->format(json, &ds);
+        if (command->report != report_show && command->max_args > 1) {
+            report_format_down(listing->only, &ds);
+        }
+    }
+    json_destroy(json);
+    return ds_steal_cstr(&ds);
+}
+
 static void
 run_command(struct unixctl_conn *conn, int argc, const char *argv[],
             void *command_)
@@ -122,21 +150,8 @@ run_command(struct unixctl_conn *conn, int argc, const char *argv[],
         return;
     }
 
-    struct json *json = command->report(only);
-    if (as_json) {
-        reply_json(conn, json);
-    } else {
-        struct ds ds = DS_EMPTY_INITIALIZER;
-
-        json = escape_json(json);
-        command->format(json, &ds);
-        if (command->report != report_show && command->max_args > 1) {
-            report_format_down(only, &ds);
-        }
-        appctl_reply(conn, ds_cstr(&ds));
-        ds_destroy(&ds);
-        json_destroy(json);
-    }
+    snapshot_reply(conn, write_listing,
+                   &(struct listing) { command, only, as_json });
 }
 
 static void

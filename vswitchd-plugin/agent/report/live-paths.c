@@ -25,6 +25,7 @@
 
 static long long int next_look;
 static long long int spent_until;       /* Each write takes an interval. */
+static uint64_t current_seqno;          /* The channels' for 'current'. */
 static struct sset current = SSET_INITIALIZER(&current);
 
 /* What a row says, as one string. */
@@ -107,12 +108,17 @@ live_paths_run(void)
 {
     struct sset now = SSET_INITIALIZER(&now);
 
-    if (time_msec() < next_look) {
+    if (current_seqno == channel_get_seqno() || time_msec() < next_look) {
         return false;
     }
     next_look = time_msec() + LOOK_MS;
     gather(&now);
-    bool changed = !sset_equals(&now, &current) && may_write();
+
+    bool differs = !sset_equals(&now, &current);
+    bool changed = differs && may_write();
+    if (changed || !differs) {
+        current_seqno = channel_get_seqno();
+    }
     if (changed) {
         sset_swap(&now, &current);
     }
@@ -123,7 +129,7 @@ live_paths_run(void)
 void
 live_paths_wait(void)
 {
-    if (!hmap_is_empty(channel_get_all()) || !sset_is_empty(&current)) {
+    if (current_seqno != channel_get_seqno()) {
         poll_timer_wait_until(next_look);
     }
 }

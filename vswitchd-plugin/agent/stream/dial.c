@@ -159,6 +159,8 @@ direct_dial_run(void)
         if (d->if_late == RELAY_UNREACHABLE) {
             /* A busy agent may not have seen the connection yet. */
             handle_connected(&d->socket, 0);
+        } else if (d->purpose.is_delayed(&d->purpose)) {
+            d->deadline = d->end = now + DIRECT_STREAM_ENDPOINT_MS;
         } else {
             finish(d, d->if_late);
         }

@@ -291,8 +291,12 @@ run_expected(const struct listener *l, struct expected *e, long long int now)
         e->offer.port = l->port;
         e->deadline = now + TUNNEL_TICKET_MS;
         e->offered(&e->purpose, RELAY_NO_CAUSE, &e->offer);
-    } else if (l->failure || now >= e->deadline) {
-        finish(e, l->failure ? l->failure : RELAY_SLOW);
+    } else if (l->failure) {
+        finish(e, l->failure);
+    } else if (now >= e->deadline && e->purpose.is_delayed(&e->purpose)) {
+        e->deadline = now + TUNNEL_TICKET_MS;
+    } else if (now >= e->deadline) {
+        finish(e, RELAY_SLOW);
     }
 }
 

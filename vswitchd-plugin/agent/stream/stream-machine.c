@@ -11,6 +11,10 @@
 #define MIN_PAUSE_MS 50
 #define MAX_PAUSE_MS 1000
 
+/* The pause of a follower whose report stays unanswered doubles this often.
+ * The lane may be in the driver's queue. */
+#define MAX_REPORT_DOUBLINGS 3
+
 #define MAX_DOUBLINGS 7
 
 /* A stream that has lasted so long is not one that flaps. */
@@ -200,6 +204,14 @@ stream_machine_takes(const struct stream_machine *m, enum stream_event event)
     return get_cell(m, event)->exists;
 }
 
+/* Is a TCP stream being made? */
+bool
+stream_machine_is_attempting(const struct stream_machine *m)
+{
+    return m->state == STREAM_OPENING || m->state == STREAM_REPLACING
+           || m->state == STREAM_UPGRADING;
+}
+
 /* Returns how long the state that 'cell' leads to may last. */
 static long long int
 take_time_ms(struct stream_machine *m, const struct cell *cell)
@@ -210,7 +222,7 @@ take_time_ms(struct stream_machine *m, const struct cell *cell)
 
     int pause_ms = MIN_PAUSE_MS << m->n_pauses;
     if (cell->action || pause_ms >= MAX_PAUSE_MS) {
-        return MAX_PAUSE_MS;
+        return MAX_PAUSE_MS << MIN(m->n_repeats / 2, MAX_REPORT_DOUBLINGS);
     }
     m->n_pauses++;
     return pause_ms;
@@ -234,6 +246,8 @@ stream_machine_step(struct stream_machine *m, enum stream_event event,
                && event != STREAM_MADE) {
         stream_backoff_fail(&m->direct, now);
     }
+    m->n_repeats = event == STREAM_TIMEOUT && cell->next == STREAM_DOWN
+                   ? m->n_repeats + 1 : 0;
     m->state = cell->next;
     m->deadline = now + take_time_ms(m, cell);
     return cell->action;

@@ -119,6 +119,7 @@ struct stream_machine {
     long long int deadline;     /* Of the state, if it has a TIMEOUT. */
     enum stream_kind socket;    /* What the endpoint was given last. */
     unsigned int n_pauses;      /* Since then. */
+    unsigned int n_repeats;     /* Of a report, without another event. */
     struct stream_backoff direct;
     struct stream_backoff adapter;
 };
@@ -131,6 +132,7 @@ bool stream_is_outdated(const struct stream_machine *,
 enum stream_action stream_machine_step(struct stream_machine *,
                                        enum stream_event, long long int now);
 bool stream_machine_takes(const struct stream_machine *, enum stream_event);
+bool stream_machine_is_attempting(const struct stream_machine *);
 void stream_machine_take(struct stream_machine *, enum stream_kind socket,
                          long long int now);
 enum stream_event stream_machine_poll(const struct stream_machine *,

@@ -134,7 +134,8 @@ void
 far_resolve_begin(struct resolve *r, const struct path_decision *d)
 {
     far_resolve_set(r, d);
-    r->deadline = time_msec() + WAIT_MS;
+    r->asked_at = time_msec();
+    r->deadline = r->asked_at + WAIT_MS;
     ovs_list_push_back(&waiting, &r->wait_node);
     peers_want(r->far.host);
     if (peers_is_up(r->far.host)) {
@@ -333,7 +334,15 @@ far_resolve_run(void)
     struct resolve *r;
 
     while ((r = oldest()) && now >= r->deadline) {
-        answer(r, NULL, "the peer's host does not answer");
+        if (now < r->asked_at + PEER_LOAD_MAX_WAIT_MS
+            && (r->found ? peers_makes_streams(r->far.host)
+                         : peers_is_behind(r->far.host))) {
+            r->deadline = now + WAIT_MS;
+            ovs_list_remove(&r->wait_node);
+            ovs_list_push_back(&waiting, &r->wait_node);
+        } else {
+            answer(r, NULL, "the peer's host does not answer");
+        }
     }
 }
 

@@ -65,6 +65,7 @@ struct resolve {
     struct ovs_list wait_node;  /* In all that are not answered yet; empty
                                  * if this one is. */
     struct session *session;    /* Whose it is. */
+    long long int asked_at;     /* time_msec(). */
     long long int deadline;     /* Of the answer. */
 };
 
