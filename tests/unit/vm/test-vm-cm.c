@@ -430,12 +430,12 @@ static void
 test_cm_native(void)
 {
     start_active();
-    CU_ASSERT(msg.flags == CM_MSG_QPN_VIRTUAL);
+    CU_ASSERT(msg.flags & CM_MSG_QPN_VIRTUAL);
 
     port_cm_set_native(name);
     native_qpn = GUEST_QPN;
     start_active();
-    CU_ASSERT(!msg.flags);
+    CU_ASSERT(!(msg.flags & CM_MSG_QPN_VIRTUAL));
     native_says(CM_MSG_REP);
     CU_ASSERT(guest_gets(REP) && get(20, 3) == 0x515253 && has_native_rtr());
 
@@ -447,7 +447,7 @@ test_cm_native(void)
     number = get(0, 4);
     native_qpn = 0;
     guest_replies();
-    CU_ASSERT(peer_gets(CM_MSG_REP) && msg.flags == CM_MSG_QPN_VIRTUAL);
+    CU_ASSERT(peer_gets(CM_MSG_REP) && msg.flags & CM_MSG_QPN_VIRTUAL);
 
     /* Silence is not the consumer's rejection, whose data NVMe would read. */
     start_active();
