@@ -362,18 +362,18 @@ def test_many_hosts():
         return int(on("h1", "ovs-appctl", "-t", "ovs-pvrdmad",
                       "coverage/read-counter", "registry_refresh"))
 
-    def end_pause(state):
+    def end_pause(state, n):
         os.kill(agent, signal.SIGCONT)
         wait_for("hosts " + state, lambda: len(re.findall(
-            "host g[0-9]+ %s" % state, path_of("h1"))) == CROWD)
+            "host g[0-9]+ %s" % state, path_of("h1"))) == n)
 
     def meanwhile(child):
-        end_pause("reached")
+        end_pause("reached", CROWD)
         came = refreshes()
         os.kill(agent, signal.SIGSTOP)
         child.stdin.close()
         assert child.wait(scaled(20)) == 0
-        end_pause("not reached")
+        end_pause("(not )?reached", 0)          # None is dialed back.
         counts.extend((came, refreshes()))
 
     counts = [refreshes()]

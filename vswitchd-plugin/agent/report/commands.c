@@ -113,7 +113,7 @@ write_listing(const void *listing_)
     struct ds ds = DS_EMPTY_INITIALIZER;
 
     if (listing->as_json) {
-        json_to_ds(json, JSSF_SORT, &ds);
+        ds_put_and_free_cstr(&ds, json_to_string(json, JSSF_SORT));
     } else {
         json = escape_json(json);
         command->format(json, &ds);
