@@ -10,6 +10,7 @@ a small job wait in the agents as a large one does.
 import json
 import os
 import signal
+import subprocess
 import sys
 import time
 from pathlib import Path
@@ -146,6 +147,45 @@ def test_large_replacement():
             os.kill(relay, signal.SIGKILL)
             assert not job.run_round()
         print(f'replaced in {time.monotonic() - started:.0f} s')
+
+
+ALL_TO_ALL = """
+from mpi4py import MPI
+world = MPI.COMM_WORLD
+ranks, me = range(world.size), world.rank
+for n in 1, 1000:
+    sent = b''.join(b'%3d>%3d,' % (me, rank) * n for rank in ranks)
+    got = bytearray(len(sent))
+    world.Alltoall([sent, MPI.BYTE], [got, MPI.BYTE])
+    assert got == b''.join(b'%3d>%3d,' % (rank, me) * n for rank in ranks)
+n_right = world.reduce(1)
+if not me:
+    print(n_right, 'ranks are right')
+"""
+
+
+def test_mpi():
+    """32 + 32 ranks of Open MPI.  The script "remote" stands for ssh."""
+    define(*PORTS)
+    Path('all.py').write_text(ALL_TO_ALL)
+    Path('remote').write_text(
+        f'#!/bin/sh\nshift; PATH="{os.environ["PATH"]}" '
+        'exec on h2 unshare -u sh -c "hostname h2; $*"\n')
+    Path('remote').chmod(0o755)
+    done = subprocess.run([
+        'on', 'h1', 'unshare', '-u', 'sh', '-c', """hostname h1
+        exec mpirun --allow-run-as-root --host 10.1.0.1:32,10.1.0.2:32 \\
+            --bind-to none --mca mpi_yield_when_idle 1 \\
+            --mca plm_rsh_agent "$PWD/remote" --mca osc ^ucx --mca pml ucx \\
+            --mca btl self -x UCX_TLS=rc_verbs,ud_verbs,self,sysv \\
+            sh -c 'exec pvrdma-run --port $(hostname)p1 -- \\
+                /usr/bin/python3 -m mpi4py all.py'"""],
+        stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, text=True,
+        timeout=scaled(350), check=False)
+    assert not done.returncode and '64 ranks are right' in done.stdout, done
+    n_ends = counter('far_stream_all')
+    print(f'{n_ends} ends of streams, {counter("far_stream_relayed")} relayed')
+    assert n_ends >= 2 * 32 * 32
 
 
 if __name__ == '__main__':
