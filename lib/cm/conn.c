@@ -494,15 +494,15 @@ keep(struct cm_conn *conn)
     }
 }
 
-/* The pause between repeats doubles twice, unless they come back undelivered
- * and so are in no queue. */
+/* The pause between repeats doubles twice.  It stays for a message that may be
+ * in no queue: one that came back undelivered, and a REQ that a listener with
+ * a full backlog may have dropped. */
 static bool
 is_repeat_due(const struct cm_conn *conn, unsigned int n_periods)
 {
     unsigned int pause = n_periods < 4 ? 1 : n_periods < 8 ? 2 : 4;
 
-    return conn->n_failed || n_periods % pause == 0
-           || n_periods == MAX_REQS - 1;
+    return conn->n_failed || !knows_peer(conn) || n_periods % pause == 0;
 }
 
 /* Repeats the unanswered message of 'conn', once that is a whole tick old, or

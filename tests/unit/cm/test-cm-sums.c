@@ -164,6 +164,24 @@ test_cm_sums_old_peer(void)
     CU_ASSERT(both_have(N_CONNS));
 }
 
+/* Requests that a full backlog drops need all their repeats. */
+static void
+test_cm_sums_repeats(void)
+{
+    begin();
+
+    struct cm_conn *conn = &ends[0].conns[0];
+    for (int is_acknowledged = 1; is_acknowledged >= 0; is_acknowledged--) {
+        cm_conn_enter(conn, CM_REQ_SENT);
+        for (int i = 0; i < 15; i++) {
+            cm_conn_tick(conn);
+        }
+        CU_ASSERT_EQUAL(n_sent - n_delivered, is_acknowledged ? 7 : 14);
+        n_delivered = n_sent;
+        memset(conn->peer, 0, sizeof conn->peer);
+    }
+}
+
 int
 main(void)
 {
@@ -172,6 +190,7 @@ main(void)
         { "differ", test_cm_sums_differ },
         { "peer is gone", test_cm_sums_peer_is_gone },
         { "old peer", test_cm_sums_old_peer },
+        { "repeats", test_cm_sums_repeats },
         CU_TEST_INFO_NULL,
     };
     CU_SuiteInfo suites[] = {
