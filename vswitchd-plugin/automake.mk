@@ -468,4 +468,5 @@ tests_bench_decide_CPPFLAGS = $(AGENT_CPPFLAGS)
 tests_bench_decide_SOURCES = tests/bench/decide.c
 tests_bench_decide_LDADD = libpvrdma-agent.la \
 	$(OVS_LIBOPENVSWITCH) $(OVS_SSL_LIBS) $(OVS_LIBS_EXTRA)
-EXTRA_DIST += tests/bench/rate tests/bench/scale tests/bench/slices
+EXTRA_DIST += tests/bench/rate tests/bench/scale tests/bench/slices \
+	tests/bench/scale_agents.py

@@ -6,8 +6,11 @@
  *
  * usage: scale-queues [TARGET]
  *
- * The initiator's one command is a number.  It opens so many further queues at
- * once, and then checks an echo on each queue that it has. */
+ * The initiator's commands:
+ *
+ *   N      opens so many further queues at once, and then checks an echo on
+ *          each queue that it has: queues=
+ *   close  destroys all queues */
 
 #include <arpa/inet.h>
 #include <poll.h>
@@ -47,13 +50,14 @@ add_queue(struct rdma_cm_id *id)
 {
     if (!cq) {
         cq = create_cq(id->verbs, 4 * MAX_QUEUES);
-        mr = rdma_reg_msgs(id, queues, sizeof queues);
+        mr = ibv_reg_mr(ibv_alloc_pd(id->verbs), queues, sizeof queues,
+                        IBV_ACCESS_LOCAL_WRITE);
     }
 
     struct ibv_qp_init_attr init = { .send_cq = cq, .recv_cq = cq,
                                      .cap = { 4, 1, 1, 1, 0 },
                                      .qp_type = IBV_QPT_RC };
-    CHECK(mr && n_queues < MAX_QUEUES && !rdma_create_qp(id, NULL, &init));
+    CHECK(mr && n_queues < MAX_QUEUES && !rdma_create_qp(id, mr->pd, &init));
     queues[n_queues].id = id;
     post_receive(&queues[n_queues++]);
 }
@@ -138,6 +142,20 @@ open_and_echo(struct sockaddr *target, int n)
     }
 }
 
+static void
+close_all(void)
+{
+    struct ibv_wc wc;
+
+    for (int i = 0; i < n_queues; i++) {
+        rdma_destroy_ep(queues[i].id);
+    }
+    while (cq && ibv_poll_cq(cq, 1, &wc) > 0) {
+        continue;
+    }
+    n_queues = n_established = 0;
+}
+
 int
 main(int argc, char *argv[])
 {
@@ -161,6 +179,9 @@ main(int argc, char *argv[])
         continue;
     }
     for (char line[16]; fgets(line, sizeof line, stdin);) {
+        if (!strcmp(line, "close\n")) {
+            close_all();
+        }
         open_and_echo((struct sockaddr *) &target,
                       (int) strtol(line, NULL, 10));
         printf("ok queues=%d\n", n_queues);

@@ -1,0 +1,130 @@
+# SPDX-License-Identifier: Apache-2.0
+# Copyright (c) 2026 The ovs-pvrdma authors.
+"""What events cost a cluster of real agents, for "scale --agents".
+
+usage: scale_agents.py HOSTS
+
+Runs in a bare sandbox with keys and three servers.  Each host has one port.
+"""
+import contextlib
+import os
+import re
+import signal
+import subprocess
+import sys
+import time
+from pathlib import Path
+
+sys.dont_write_bytecode = True
+sys.path.insert(1, str(Path(__file__).resolve().parents[1] / 'support'))
+from commands import appctl, ctl, wait_for                      # noqa: E402
+from far import ended, processor_time                           # noqa: E402
+from jobs import Job, Program, address_of, counter, define      # noqa: E402
+
+SANDBOX = Path(os.environ['PVRDMA_SANDBOX'])
+HOSTS = [f'h{number}' for number in range(1, int(sys.argv[1]) + 1)]
+PORTS = [host + 'p1' for host in HOSTS]
+AGENTS = [(host, 'ovs-pvrdmad') for host in HOSTS]
+SERVERS = [(host, 'pvrdma-db') for host in HOSTS[:3]]
+IDLE_S = 20
+N_CONNECTIONS = 10000
+ROW = '{:<28}{:>9}{:>10}{:>14}{:>11}{:>12}{:>11}'
+
+
+def pid_of(host, daemon):
+    return int((SANDBOX / host / f'{daemon}.pid').read_text())
+
+
+def sample():
+    """Returns the counts of each daemon's process, which a new one lacks."""
+    counts = {pid_of(*server): (0, 0, 0, processor_time(pid_of(*server)))
+              for server in SERVERS}
+    for agent in AGENTS:
+        counts[pid_of(*agent)] = (counter('peer_message_sent', agent[:1]),
+                                  counter('txn_success', agent[:1]),
+                                  processor_time(pid_of(*agent)), 0)
+    return counts
+
+
+def memory_mb(agent):
+    status = Path(f'/proc/{pid_of(*agent)}/status').read_text()
+    return int(re.search(r'VmRSS:\s*(\d+)', status)[1]) // 1024
+
+
+@contextlib.contextmanager
+def measured(title):
+    before, started = sample(), time.monotonic()
+    yield
+    took_s, after = time.monotonic() - started, sample()
+    n_messages, n_transactions, agents_s, servers_s = (
+        sum(counts[i] - before.get(pid, (0,) * 4)[i]
+            for pid, counts in after.items()) for i in range(4))
+    print(ROW.format(title, f'{took_s:.1f}', n_messages, n_transactions,
+                     f'{agents_s:.2f}', f'{servers_s:.2f}',
+                     max(map(memory_mb, AGENTS))), flush=True)
+
+
+def restart(daemons):
+    """Returns when each of the agents has decided a path to a neighbour."""
+    pids = [pid_of(*daemon) for daemon in daemons]
+    for pid in pids:
+        os.kill(pid, signal.SIGKILL)
+    wait_for('the ends', lambda: all(map(ended, pids)))
+    for host, daemon in daemons:
+        subprocess.Popen(['on', host, SANDBOX / host / f'{daemon}.start'],
+                         stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL,
+                         stderr=subprocess.DEVNULL)
+    for host, _ in daemons:
+        peer = address_of(PORTS[HOSTS.index(host) - 1])
+        wait_for(host, lambda: 'verdict: tcp' in appctl(
+            'pvrdma/trace', host + 'p1', peer, host=host, check=False), 600,
+            pause_s=0.1)
+
+
+def tell(programs, command):
+    for program in programs:
+        program.start(command)
+    for program in programs:
+        program.answer(600)
+
+
+def measure_target(stack):
+    initiators = [
+        stack.enter_context(Program(port, 'scale-queues',
+                                    address_of(PORTS[0])))
+        for port in PORTS[1:]]
+    n_each = -(-N_CONNECTIONS // len(initiators))
+    target = stack.enter_context(Program(PORTS[0], 'scale-queues'))
+    with measured('connections to one target'):
+        tell(initiators, n_each)
+    with measured('those connections, idle'):
+        time.sleep(IDLE_S)
+    with measured('the target restarts'):
+        target.kill()
+        stack.enter_context(Program(PORTS[0], 'scale-queues'))
+        tell(initiators, 'close')
+        tell(initiators, n_each)
+
+
+def main():
+    define(*PORTS)
+    print(ROW.format(f'{len(HOSTS)} hosts', 'seconds', 'messages',
+                     'transactions', 'agents, s', 'servers, s', 'agent, MB'))
+    with measured('idle'):
+        time.sleep(IDLE_S)
+    with measured('power cut'):
+        restart(SERVERS + AGENTS)
+        ctl('sync')
+    with measured('rolling restart'):
+        for agent in AGENTS:
+            restart([agent])
+        ctl('sync')
+    with Job(PORTS, 1) as job, measured(f'all to all, {job.n_qps} QPs'):
+        job.connect()
+        n_failed = job.run_round()
+    with contextlib.ExitStack() as stack:
+        measure_target(stack)
+    return f'{n_failed} QPs have failed' if n_failed else 0
+
+
+sys.exit(main())
