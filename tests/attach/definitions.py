@@ -68,7 +68,7 @@ def refusals(bed):
                 (ATTACH + 'nix', 'no domain "nix"', 'virsh list'),
                 (ATTACH + 'vm ip=10.0.0.7/24', '10.0.0.7', 'another ip'),
                 (ATTACH + 'vm colour=red', 'unknown option "colour"'),
-                (ATTACH + 'vm host=h2', 'lacks h1'),
+                (ATTACH + 'vm host=h2', 'lacks this host'),
                 (ATTACH + 'vm --slot 16', 'taken by <rng>', '--slot 0x11'),
                 (ATTACH + 'vm --port taken vlan=5', 'port-set dvs0 taken'),
                 (ATTACH + 'vm --colour', 'unrecognized option'),
@@ -103,7 +103,9 @@ def undo(bed):
         xml, export = state(h1, name)
         want("slot='0x11'" in xml and 'vhost-user-fs-pci' in xml
              and "='private'" not in xml and "passwd='secret'" in xml, xml)
-        for word in 'host=h1,*', 'vlan=5', 'ip=10.0.0.8/24', 'dhcp=true':
+        own = h1.sh('ovs-vsctl get Open_vSwitch . external_ids:system-id')
+        own = own.strip('"\n')
+        for word in f'host={own},*', 'vlan=5', 'ip=10.0.0.8/24', 'dhcp=true':
             want(word in export, f'{word} is not in\n{export}')
         with unchanged(h1, name):
             h1.sh(attach)

@@ -169,8 +169,8 @@ class Port:
         if hosts is None:
             result.append(f'host={host},*')
         elif not self.is_among(host, hosts):
-            raise Error(f'host={hosts} lacks {host}, where the domain is '
-                        'defined; add it to the list')
+            raise Error(f'host={hosts} lacks this host, {host}, where the '
+                        'domain is defined; add it to the list')
         address = dhcp_address(settings)
         if address and '/' in address:
             result.append('dhcp=true')
