@@ -108,7 +108,10 @@ live_paths_run(void)
 {
     struct sset now = SSET_INITIALIZER(&now);
 
-    if (current_seqno == channel_get_seqno() || time_msec() < next_look) {
+    if (current_seqno == channel_get_seqno()) {
+        next_look = time_msec() + LOOK_MS;      /* No row for a brief one. */
+    }
+    if (time_msec() < next_look) {
         return false;
     }
     next_look = time_msec() + LOOK_MS;
