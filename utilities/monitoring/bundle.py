@@ -3,6 +3,7 @@
 """Collects this host's reports and logs for a bug report."""
 import argparse
 import io
+import json
 import os
 import subprocess
 import sys
@@ -69,10 +70,17 @@ def main(words: list[str]) -> int:
     """'words' have "--" in place of the command's name."""
     parser = argparse.ArgumentParser('pvrdma-ctl bundle', description=__doc__)
     parser.add_argument('file', metavar='FILE', help='a new .tar.gz')
-    name = parser.parse_args([word for word in words if word != '--']).file
+
+    # pvrdma-ctl has read the format, and says by --json what it means.
+    parser.add_argument('--format', '-f', help=argparse.SUPPRESS)
+    parser.add_argument('--json', action='store_true', help=argparse.SUPPRESS)
+    options = parser.parse_args([word for word in words if word != '--'])
+    name = options.file
     try:
         write(name)
     except OSError as error:
         sys.exit(f'pvrdma-ctl: {error.filename or name}: {error.strerror}; '
                  'name a new file in a directory that you may write to')
+    if options.json:
+        print(json.dumps({'file': name}))
     return 0

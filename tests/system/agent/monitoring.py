@@ -134,7 +134,8 @@ def test_bugtool():
             'ovs-pvrdmad.log')
     for status in 0, 1:                 # The file is not overwritten.
         done = attempt('env', 'OVS_LOGDIR=.', 'pvrdma-ctl', 'bundle',
-                       'own.tar.gz', host='h1')
+                       '--format=json', 'own.tar.gz', host='h1')
+        assert status or done.stdout == '{"file": "own.tar.gz"}\n', done
         assert done.returncode == status, done
         check_bundle('own.tar.gz', 'ovs-pvrdmad.log')
 
