@@ -71,7 +71,7 @@ def main(words: list[str]) -> int:
     parser = argparse.ArgumentParser('pvrdma-ctl bundle', description=__doc__)
     parser.add_argument('file', metavar='FILE', help='a new .tar.gz')
 
-    # pvrdma-ctl has read the format, and says by --json what it means.
+    # pvrdma-ctl adds --json for a format that precedes the command.
     parser.add_argument('--format', '-f', help=argparse.SUPPRESS)
     parser.add_argument('--json', action='store_true', help=argparse.SUPPRESS)
     options = parser.parse_args([word for word in words if word != '--'])
@@ -81,6 +81,6 @@ def main(words: list[str]) -> int:
     except OSError as error:
         sys.exit(f'pvrdma-ctl: {error.filename or name}: {error.strerror}; '
                  'name a new file in a directory that you may write to')
-    if options.json:
+    if options.json or (options.format or '').lower() == 'json':
         print(json.dumps({'file': name}))
     return 0
