@@ -16,6 +16,10 @@ WRAP_SINKS = -Wl,--wrap=vlog,--wrap=vlog_rate_limit,--wrap=ovs_error \
 # Sends connect() through common/source-address.c.
 WRAP_CONNECT = -Wl,--wrap=connect
 
+# Lets agent/util/parking.c see what a session waits for.
+WRAP_WAITS = -Wl,--wrap=poll_fd_wait_at,--wrap=poll_timer_wait_at \
+	-Wl,--wrap=poll_immediate_wake_at
+
 # The parsers of settings, for the agent, the switch and pvrdma-ctl.
 noinst_LTLIBRARIES += libpvrdma-settings.la
 libpvrdma_settings_la_CPPFLAGS = $(AGENT_CPPFLAGS)
@@ -374,6 +378,8 @@ libpvrdma_agent_la_SOURCES = \
 	vswitchd-plugin/agent/util/history.h \
 	vswitchd-plugin/agent/util/memfd.c \
 	vswitchd-plugin/agent/util/memfd.h \
+	vswitchd-plugin/agent/util/parking.c \
+	vswitchd-plugin/agent/util/parking.h \
 	vswitchd-plugin/agent/util/programs.c \
 	vswitchd-plugin/agent/util/programs.h \
 	vswitchd-plugin/agent/util/ticket.c \
@@ -391,7 +397,8 @@ vswitchd_plugin_ovs_pvrdmad_SOURCES = \
 	vswitchd-plugin/agent/tap-maker.c \
 	vswitchd-plugin/agent/tap-maker.h
 vswitchd_plugin_ovs_pvrdmad_LDFLAGS = $(AM_LDFLAGS) $(WRAP_SINKS) \
-	$(WRAP_CONNECT)
+	$(WRAP_CONNECT) \
+	$(WRAP_WAITS)
 vswitchd_plugin_ovs_pvrdmad_LDADD = libpvrdma-agent.la -lcap-ng -lseccomp \
 	$(OVS_LIBOPENVSWITCH) $(OVS_SSL_LIBS) $(OVS_LIBS_EXTRA)
 

@@ -261,7 +261,8 @@ handle_req(struct cm_table *table, const struct port_msg_cm *in,
     if (!conn && !req->to) {
         conn = table->ops->request(table, in, req);
         if (conn && conn->state == CM_REQ_RECEIVED) {
-            send_kind(conn, CM_MSG_KEEP);
+            send_msg(conn, (struct cm_msg) { .kind = CM_MSG_KEEP,
+                                             .flags = CM_MSG_FIRST });
         }
     } else if (conn && conn->state == CM_REQ_RECEIVED) {
         send_kind(conn, CM_MSG_KEEP);

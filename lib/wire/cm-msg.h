@@ -126,6 +126,10 @@ struct cm_msg {
  * to send a plain KEEP for each connection. */
 #define CM_MSG_SUM_DIFFERS 8
 
+/* This KEEP acknowledges a new REQ.  The sender's agent holds it for a moment,
+ * and drops it if the answer follows meanwhile. */
+#define CM_MSG_FIRST 16
+
 /* Returns the term of the connection with these numbers, in host order. */
 static inline uint32_t
 cm_msg_term(uint32_t from, uint32_t to)

@@ -608,6 +608,23 @@ make_wrong(const struct json *right, struct fuzz_input *in)
     }
 }
 
+/* Messages about the second channel come in batches, with other elements. */
+static struct jsonrpc_msg *
+wrap_message(const struct step *s, const char *method, struct json *params,
+             struct fuzz_input *in)
+{
+    if (s->channel != 1 || !strcmp(method, "hello")) {
+        return jsonrpc_create_notify(method, json_array_create_1(params));
+    }
+
+    struct json *batch = json_array_create_2(json_string_create(method),
+                                             params);
+    for (int n = fuzz_u8(in) / 64; n > 0; n--) {
+        json_array_add(batch, make_wrong(params, in));
+    }
+    return jsonrpc_create_notify("batch", batch);
+}
+
 /* Has the host of 's' send 'm', with up to three wrong members. */
 static void
 host_send(const struct step *s, const struct method *m, struct fuzz_input *in)
@@ -639,8 +656,7 @@ host_send(const struct step *s, const struct method *m, struct fuzz_input *in)
         const struct json *right = shash_find_data(json_object(params), name);
         json_object_put(params, name, make_wrong(right ? right : all, in));
     }
-    jsonrpc_send(s->host->rpc,
-                 jsonrpc_create_notify(m->name, json_array_create_1(params)));
+    jsonrpc_send(s->host->rpc, wrap_message(s, m->name, params, in));
     svec_destroy(&names);
     json_destroy(all);
 }

@@ -112,6 +112,30 @@ def test_idle_connections():
         assert initiator(0)['queues'] == 700
 
 
+def test_work():
+    """Counts what connections cost the links between agents."""
+    def cost(name, *batches):
+        before = counter(name)
+        for n_connections in batches:
+            initiator(n_connections)
+        return (counter(name) - before) / sum(batches)
+
+    define(*PORTS)
+    with Program('h2p1', 'scale-queues'), \
+            Program('h1p1', 'scale-queues', address_of('h2p1')) as initiator:
+        initiator(1)
+
+        # REQ, REP, RTU, two wishes, bind and bound.
+        assert min(cost('peer_message_sent', 1) for _ in range(20)) <= 7
+        assert cost('peer_link_write', 200) < 5
+
+        # Each of these commands takes a round or more.
+        def count_visits():
+            counts = [counter('peer_visit', ['h1']) for _ in range(20)]
+            return counts[-1] - counts[0]
+        assert any(count_visits() < 10 for _ in range(10))
+
+
 def test_idle_hosts():
     """PVRDMA_WANTED_MS is 2000, and the two agents' times end apart."""
     def has_peer():

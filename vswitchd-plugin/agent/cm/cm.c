@@ -27,6 +27,7 @@
 #include "openvswitch/vlog.h"
 #include "timeval.h"
 #include "util.h"
+#include "wire/cm-msg.h"
 #include "wire/port-msg-cm.h"
 
 VLOG_DEFINE_THIS_MODULE(pvrdma_cm);
@@ -43,6 +44,9 @@ static struct vlog_rate_limit rl = VLOG_RATE_LIMIT_INIT(5, 20);
 /* Of two programs one may ask before the other listens, which a network's
  * delay would hide: its request is tried again, at first after so long. */
 #define TRY_MS 25
+
+/* So long a KEEP with CM_MSG_FIRST waits for the answer that replaces it. */
+#define FIRST_KEEP_MS 100
 
 /* Partners of a session that are told of its end; others find out. */
 #define MAX_PARTNERS 2048
@@ -375,6 +379,13 @@ cm_deliver(const struct port *port, const struct port_msg_cm *msg)
     return 0;
 }
 
+static bool
+is_first_keep(const struct port_msg_cm *msg)
+{
+    return msg->data[offsetof(struct cm_msg, flags)] & CM_MSG_FIRST
+           && msg->size == sizeof(struct cm_msg);
+}
+
 /* 'msg', which 'end' said, waits: for 'host', or, NULL, to be tried again. */
 static void
 put_off(struct cm_end *end, const struct port_msg_cm *msg, const char *host)
@@ -383,7 +394,9 @@ put_off(struct cm_end *end, const struct port_msg_cm *msg, const char *host)
 
     w->end = end;
     w->host = nullable_xstrdup(host);
-    w->deadline = time_msec() + (host ? WAIT_MS : TRY_MS << msg->tries / 3);
+    w->deadline = time_msec() + (host ? WAIT_MS
+                                 : is_first_keep(msg) ? FIRST_KEEP_MS
+                                 : TRY_MS << msg->tries / 3);
     w->msg = *msg;
     end->n_waiting++;
     ovs_list_push_back(&waiting, &w->node);
@@ -522,6 +535,41 @@ send_message(struct cm_end *end, const struct port_msg_cm *msg)
     }
 }
 
+static void
+stop_waiting(struct waiting *w)
+{
+    ovs_list_remove(&w->node);
+    w->end->n_waiting--;
+    free(w->host);
+    free(w);
+}
+
+static bool
+is_far(const struct port *port, const uint8_t gid[16])
+{
+    struct path_decision d;
+
+    path_decide(registry_get_view(), &port->path, gid, PORT_QP_RC, &d);
+    return d.dst && path_is_far(d.dst);
+}
+
+/* Drops the first KEEP of the connection of 'msg', if that still waits. */
+static void
+drop_first_keep(const struct cm_end *end, const struct port_msg_cm *msg)
+{
+    const size_t from = offsetof(struct cm_msg, from);
+    struct waiting *w;
+
+    LIST_FOR_EACH (w, node, &waiting) {
+        if (w->end == end && is_first_keep(&w->msg)
+            && !memcmp(&w->msg.data[from], &msg->data[from],
+                       sizeof(uint32_t))) {
+            stop_waiting(w);
+            return;
+        }
+    }
+}
+
 void
 cm_handle_message(struct session *s, const struct port_msg_hdr *hdr,
                   int fds[] OVS_UNUSED)
@@ -535,16 +583,15 @@ cm_handle_message(struct session *s, const struct port_msg_hdr *hdr,
     }
     msg.tries = 0;
     msg.hdr.flags = 0;
-    send_message(end, &msg);
-}
-
-static void
-stop_waiting(struct waiting *w)
-{
-    ovs_list_remove(&w->node);
-    w->end->n_waiting--;
-    free(w->host);
-    free(w);
+    if (end->n_waiting) {
+        drop_first_keep(end, &msg);
+    }
+    if (is_first_keep(&msg) && end->n_waiting < MAX_WAITING / 2
+        && is_far(s->port, msg.peer_gid)) {
+        put_off(end, &msg, NULL);
+    } else {
+        send_message(end, &msg);
+    }
 }
 
 /* 's' is about to be destroyed: tells its partners. */
@@ -561,6 +608,15 @@ cm_session_gone(struct session *s)
         return;
     }
     cm_native_end_gone(end);
+    LIST_FOR_EACH_SAFE (w, node, &waiting) {
+        if (w->end == end) {
+            /* The peer must know this end to hear that it is gone. */
+            if (is_first_keep(&w->msg) && has_gid(s->port, w->msg.own_gid)) {
+                route(end, &w->msg, &host);
+            }
+            stop_waiting(w);
+        }
+    }
     HMAP_FOR_EACH_SAFE (p, node, &end->partners) {
         struct port_msg_cm msg = { .hdr.flags = PORT_CM_GONE };
 
@@ -577,11 +633,6 @@ cm_session_gone(struct session *s)
     hmap_destroy(&end->partners);
     LIST_FOR_EACH_SAFE (service, end_node, &end->services) {
         cm_remove_service(service);
-    }
-    LIST_FOR_EACH_SAFE (w, node, &waiting) {
-        if (w->end == end) {
-            stop_waiting(w);
-        }
     }
     hmap_remove(&ends, &end->node);
     free(end);

@@ -11,6 +11,7 @@
 #include "agent/cluster/remote-hosts.h"
 #include "agent/peer/peers.h"
 #include "common/ovs-compat.h"
+#include "coverage.h"
 #include "jsonrpc.h"
 #include "openvswitch/shash.h"
 #include "timeval.h"
@@ -22,6 +23,11 @@
 /* Bytes that a peer may leave unread until he is cut off: he also has answers
  * to what he asks. */
 #define MAX_UNREAD (32 << 20)
+
+/* So many of the longest messages stay within what a peer takes as one. */
+#define MAX_BATCH 8
+
+COVERAGE_DEFINE(peer_link_write);
 
 /* Returns what to dial, malloc()ed: "ssl:1.2.3.4:7472", "tcp:[fd00::1]:7472".
  */
@@ -61,18 +67,51 @@ peer_link_destroy(struct peer_link *link)
 {
     if (link) {
         ovs_list_remove(&link->member.node);
+        peer_link_flush(link);
+        json_destroy(link->inbox);
         jsonrpc_session_close(link->session);
         free(link);
     }
 }
 
-/* Sends a notification; takes 'params'. */
+static void
+write_notification(struct peer_link *link, const char *method,
+                   struct json *array)
+{
+    COVERAGE_INC(peer_link_write);
+    jsonrpc_session_send(link->session, jsonrpc_create_notify(method, array));
+}
+
+/* Writes what peer_link_send() has gathered for the present connection. */
+void
+peer_link_flush(struct peer_link *link)
+{
+    if (link->outbox
+        && jsonrpc_session_get_seqno(link->session) == link->seqno) {
+        write_notification(link, "batch", link->outbox);
+    } else {
+        json_destroy(link->outbox);
+    }
+    link->outbox = NULL;
+}
+
+/* Sends a notification, at the latest in peer_link_flush(); takes 'params'. */
 void
 peer_link_send(struct peer_link *link, const char *method,
                struct json *params)
 {
-    jsonrpc_session_send(link->session, jsonrpc_create_notify(
-        method, json_array_create_1(params)));
+    if (link->level < PEERS_LEVEL_LOAD) {
+        write_notification(link, method, json_array_create_1(params));
+        return;
+    }
+    if (!link->outbox) {
+        link->outbox = json_array_create_empty();
+    }
+    json_array_add(link->outbox, json_string_create(method));
+    json_array_add(link->outbox, params);
+    if (json_array_size(link->outbox) / 2 == MAX_BATCH) {
+        peer_link_flush(link);
+    }
 }
 
 /* Finds the 'rpc' of 'link', which has just been connected, by dialing.  The
@@ -98,7 +137,7 @@ peer_link_greet(struct peer_link *link, const char *own_name)
     json_object_put(hello, "clock", json_integer_create(time_wall_msec()));
     json_object_put(hello, "hosts",
                     json_integer_create(remote_hosts_get_digest()));
-    peer_link_send(link, "hello", hello);
+    write_notification(link, "hello", json_array_create_1(hello));
 }
 
 /* Begins the present connection, if that is still to be done.  Who accepted it
@@ -110,6 +149,9 @@ peer_link_begin(struct peer_link *link, const char *own_name)
 {
     if (jsonrpc_session_is_connected(link->session)
         && jsonrpc_session_get_seqno(link->session) != link->seqno) {
+        peer_link_flush(link);  /* Drops the last connection's. */
+        json_destroy(link->inbox);
+        link->inbox = NULL;
         if (link->dialed) {
             find_rpc(link);
         }
@@ -123,17 +165,61 @@ peer_link_begin(struct peer_link *link, const char *own_name)
     }
 }
 
+static bool
+is_batch(const struct jsonrpc_msg *msg)
+{
+    if (msg->type != JSONRPC_NOTIFY || strcmp(msg->method, "batch") != 0) {
+        return false;
+    }
+
+    size_t n = json_array_size(msg->params);
+    for (size_t i = 0; i < n; i += 2) {
+        if (json_array_at(msg->params, i)->type != JSON_STRING) {
+            return false;
+        }
+    }
+    return n && n % 2 == 0;
+}
+
+static struct jsonrpc_msg *
+take_from_batch(struct peer_link *link)
+{
+    const struct json *method = json_array_at(link->inbox, link->n_taken++);
+    const struct json *params = json_array_at(link->inbox, link->n_taken++);
+    struct jsonrpc_msg *msg = jsonrpc_create_notify(
+        json_string(method), json_array_create_1(json_clone(params)));
+
+    if (link->n_taken == json_array_size(link->inbox)) {
+        json_destroy(link->inbox);
+        link->inbox = NULL;
+    }
+    return msg;
+}
+
 /* Returns the next message, or NULL if none is complete. */
 struct jsonrpc_msg *
 peer_link_receive(struct peer_link *link)
 {
-    struct jsonrpc_msg *msg = jsonrpc_session_recv(link->session);
-
-    if (msg) {
-        link->n_bytes = jsonrpc_get_received_bytes(link->rpc);
-        link->heard_at = time_msec();
+    if (link->inbox
+        && jsonrpc_session_get_seqno(link->session) == link->seqno) {
+        return take_from_batch(link);
     }
-    return msg;
+    json_destroy(link->inbox);
+    link->inbox = NULL;
+
+    struct jsonrpc_msg *msg = jsonrpc_session_recv(link->session);
+    if (!msg) {
+        return NULL;
+    }
+    link->n_bytes = jsonrpc_get_received_bytes(link->rpc);
+    link->heard_at = time_msec();
+    if (!link->greeted || !is_batch(msg)) {
+        return msg;
+    }
+    link->inbox = json_clone(msg->params);
+    link->n_taken = 0;
+    jsonrpc_msg_destroy(msg);
+    return take_from_batch(link);
 }
 
 /* Has more than 'max_bytes' come of a message that is not complete?  Probes

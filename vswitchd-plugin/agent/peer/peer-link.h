@@ -41,6 +41,11 @@ struct peer_link {
     /* When the last message, or the connection, came: */
     unsigned int n_bytes;       /* So much had been received. */
     long long int heard_at;
+
+    /* Batches: arrays of methods and their objects in turn, or NULL. */
+    struct json *outbox;        /* Not written yet. */
+    struct json *inbox;         /* Received, and not yet all taken. */
+    size_t n_taken;             /* Elements of 'inbox'. */
 };
 
 char *peer_link_format_target(const char *scheme, const char *ip,
@@ -48,6 +53,7 @@ char *peer_link_format_target(const char *scheme, const char *ip,
 struct peer_link *peer_link_create(struct jsonrpc_session *, bool dialed);
 void peer_link_destroy(struct peer_link *);
 void peer_link_send(struct peer_link *, const char *method, struct json *);
+void peer_link_flush(struct peer_link *);
 void peer_link_greet(struct peer_link *, const char *own_name);
 void peer_link_begin(struct peer_link *, const char *own_name);
 struct jsonrpc_msg *peer_link_receive(struct peer_link *);

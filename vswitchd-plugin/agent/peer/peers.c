@@ -17,6 +17,7 @@
 #include "agent/peer/peer-silence.h"
 #include "agent/peer/sources.h"
 #include "agent/util/history.h"
+#include "agent/util/parking.h"
 #include "common/source-address.h"
 #include "coverage.h"
 #include "hash.h"
@@ -32,6 +33,7 @@
 VLOG_DEFINE_THIS_MODULE(pvrdma_peers);
 
 COVERAGE_DEFINE(peer_message_sent);
+COVERAGE_DEFINE(peer_visit);
 
 static struct vlog_rate_limit rl = VLOG_RATE_LIMIT_INIT(5, 20);
 
@@ -40,6 +42,7 @@ static struct vlog_rate_limit rl = VLOG_RATE_LIMIT_INIT(5, 20);
 #define MAX_MESSAGE_BYTES (1 << 20)     /* The longest, "members" of a large
                                          * group, take a tenth. */
 #define MESSAGES_PER_RUN 200
+#define IDLE_ROUNDS 4           /* Without a message; then a peer is parked. */
 
 /* What those may cost us that have proven nothing: bytes of a hello, and hosts
  * that only they have heard of (without keys anybody may say any name). */
@@ -64,10 +67,15 @@ struct peer {
     struct peer_silence silence;
     struct peer_load load;
     unsigned int n_heard;       /* Bytes that 'link' had received last. */
+
+    struct ovs_list awake_node; /* In 'awake', unless parked. */
+    struct parking parking;
+    unsigned int n_idle_rounds; /* Since its last message. */
 };
 
 static const struct peers_ops *ops;
 static struct hmap peers = HMAP_INITIALIZER(&peers);
+static struct ovs_list awake = OVS_LIST_INITIALIZER(&awake);
 static char *own_name;
 static bool secure;             /* Do we have keys? */
 static bool keys_given;         /* As options. */
@@ -95,6 +103,15 @@ peer_lookup(const char *name)
 }
 
 /* Peers. */
+
+static void
+peer_wake(struct parking *parking)
+{
+    struct peer *peer = CONTAINER_OF(parking, struct peer, parking);
+
+    peer->n_idle_rounds = 0;
+    ovs_list_push_back(&awake, &peer->awake_node);
+}
 
 static void
 peer_set_why(struct peer *peer, const char *why)
@@ -125,6 +142,8 @@ peer_down(struct peer *peer, const char *why)
 static void
 peer_destroy(struct peer *peer)
 {
+    parking_leave(&peer->parking);
+    ovs_list_remove(&peer->awake_node);
     peer_link_destroy(peer->link);
     hmap_remove(&peers, &peer->node);   /* Who wants it now gets another. */
     peer_down(peer, "closed");
@@ -142,6 +161,7 @@ peer_note_address(struct peer *peer, const struct remote_host *host)
 {
     if (host && host->encap_ip[0]
         && !nullable_string_is_equal(peer->address, host->encap_ip)) {
+        parking_leave(&peer->parking);
         peer->moved = peer->address != NULL;
         free(peer->address);
         peer->address = xstrdup(host->encap_ip);
@@ -154,6 +174,7 @@ peer_create(const char *name)
     struct peer *peer = xzalloc(sizeof *peer);
 
     peer->name = xstrdup(name);
+    peer_wake(&peer->parking);
     peer_note_address(peer, remote_host_lookup(name));
     hmap_insert(&peers, &peer->node, hash_string(name, 0));
     return peer;
@@ -231,6 +252,8 @@ peers_send(const char *name, const char *method, struct json *params)
         return false;
     }
     COVERAGE_INC(peer_message_sent);
+    parking_leave(&peer->parking);
+    peer->n_idle_rounds = 0;
     peer_link_send(peer->link, method, params);
     if (jsonrpc_session_get_backlog(peer->link->session) > MAX_BACKLOG) {
         VLOG_WARN_RL(&rl, "host %s: does not read what it is sent", name);
@@ -412,6 +435,7 @@ handle_hello(struct peer_link *link, const struct json *params,
     }
     ovs_list_remove(&link->member.node);
     ovs_list_init(&link->member.node);
+    parking_leave(&peer->parking);
     peer_link_destroy(peer->link);
     peer->link = link;
     peer->kept_until = time_msec() + wanted_ms;
@@ -429,7 +453,7 @@ greeted_up(void)
     struct sset names = SSET_INITIALIZER(&names);
     struct peer *peer;
 
-    HMAP_FOR_EACH (peer, node, &peers) {
+    LIST_FOR_EACH (peer, awake_node, &awake) {
         if (peer->greeted) {
             peer->greeted = false;
             peer->up = true;
@@ -474,6 +498,8 @@ peer_receive(struct peer *peer)
             return (peer_link_exceeds(link, MAX_MESSAGE_BYTES)
                     ? peer_blame(peer) : NULL);
         }
+        peer->n_idle_rounds = 0;
+
         const struct json *params = peer_link_params(msg);
         if (!params || (!link->greeted && strcmp(msg->method, "hello") != 0)) {
             why = peer_blame(peer);
@@ -627,7 +653,14 @@ peers_run(void)
             peer_link_destroy(link);
         }
     }
-    HMAP_FOR_EACH_SAFE (peer, node, &peers) {
+    parking_run();
+    if (own_name && !host_claim_holds(own_name)) {
+        HMAP_FOR_EACH (peer, node, &peers) {
+            parking_leave(&peer->parking);
+        }
+    }
+    LIST_FOR_EACH_SAFE (peer, awake_node, &awake) {
+        COVERAGE_INC(peer_visit);
         if (peer->greeted) {
             continue;
         }
@@ -658,25 +691,43 @@ peers_run(void)
     return reasons_changed;
 }
 
+static void
+peer_wait(struct peer *peer)
+{
+    long long int due = peer->moved ? 0 : peer_get_expiry(peer);
+
+    poll_timer_wait_until(due);
+    peer_silence_wait(&peer->silence);
+    if (!peer->link) {
+        poll_timer_wait(REDIAL_MS);
+        return;
+    }
+    peer_link_flush(peer->link);
+    parking_begin();
+    jsonrpc_session_wait(peer->link->session);
+    jsonrpc_session_recv_wait(peer->link->session);
+    if (peer->link->inbox) {
+        poll_immediate_wake();
+    } else if (peer->up && ++peer->n_idle_rounds > IDLE_ROUNDS
+               && parking_enter(&peer->parking, due, peer_wake)) {
+        ovs_list_remove(&peer->awake_node);
+    }
+}
+
+/* Also writes the messages of this round. */
 void
 peers_wait(void)
 {
-    const struct peer *peer;
+    struct peer *peer;
 
     peer_listener_wait();
     if (reasons_changed) {
         poll_immediate_wake();
     }
-    HMAP_FOR_EACH (peer, node, &peers) {
-        poll_timer_wait_until(peer->moved ? 0 : peer_get_expiry(peer));
-        peer_silence_wait(&peer->silence);
-        if (peer->link) {
-            jsonrpc_session_wait(peer->link->session);
-            jsonrpc_session_recv_wait(peer->link->session);
-        } else {
-            poll_timer_wait(REDIAL_MS);
-        }
+    LIST_FOR_EACH_SAFE (peer, awake_node, &awake) {
+        peer_wait(peer);
     }
+    parking_wait();
 }
 
 /* Configuring. */

@@ -38,7 +38,8 @@ struct host_config;
 struct sset;
 
 /* The member "level" of a hello says which additions to the protocol its
- * sender knows.  This one has "busy", and "cm" without its trailing zeros. */
+ * sender knows.  This one has "busy", "batch", and "cm" without its trailing
+ * zeros. */
 #define PEERS_LEVEL_LOAD 1
 
 struct peers_ops {
