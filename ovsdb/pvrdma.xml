@@ -549,6 +549,10 @@
     <column name="vlan">The VLAN that it is in.</column>
     <column name="gid">The GID that it is reached by.</column>
     <column name="description">For people.</column>
+    <column name="protocol">
+      With <code>nvme</code>, VMs reach it through a gateway on each host that
+      has an HCA as uplink; see <code>ovs-pvrdma-nvme</code>(8).
+    </column>
     <column name="external_ids">See above.</column>
   </table>
 

@@ -55,6 +55,7 @@ TESTSUITE_AT = \
 	tests/system/multihost/far.at \
 	tests/system/multihost/hosts.at \
 	tests/system/multihost/join.at \
+	tests/system/lib/vm-gateway.at \
 	tests/system/multihost/scale.at \
 	tests/system/multihost/native.at \
 	tests/system/multihost/pods.at \
@@ -150,6 +151,7 @@ TESTSUITE_HELPERS = \
 	tests/system/lib/vm-dead-hosts.py \
 	tests/system/lib/vm-dhcp.py \
 	tests/system/lib/vm-hard-moves.py \
+	tests/system/lib/vm-gateway.py \
 	tests/system/lib/vm-migration.py \
 	tests/system/lib/vm-succession.py \
 	tests/system/multihost/central.py \
@@ -202,6 +204,7 @@ GUESTS = \
 	tests/array/run \
 	tests/guests/cases.py \
 	tests/guests/changes.py \
+	tests/guests/gateway.py \
 	tests/guests/hardware.py \
 	tests/guests/host.py \
 	tests/guests/init \
@@ -472,6 +475,10 @@ tests_scale_queues_SOURCES = \
 tests_scale_queues_LDADD = -lrdmacm -libverbs
 tests_scale_rank_SOURCES = tests/programs/scale/rank.c
 tests_scale_rank_LDADD = -libverbs
+
+noinst_PROGRAMS += tests/nvme-array
+tests_nvme_array_SOURCES = tests/programs/nvme-array.c
+tests_nvme_array_LDADD = -lrdmacm -libverbs
 
 # Holds the second connection of the program that preloads it.
 noinst_PROGRAMS += tests/connect-gate.so

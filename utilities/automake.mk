@@ -24,6 +24,27 @@ utilities_pvrdma_run_SOURCES = \
 	utilities/tool/tool.c \
 	utilities/tool/tool.h
 
+# The agent finds it beside itself in a build tree.
+pkglibexec_PROGRAMS += vswitchd-plugin/ovs-pvrdma-nvme
+vswitchd_plugin_ovs_pvrdma_nvme_CPPFLAGS = $(PV_CPPFLAGS) \
+	-I$(srcdir)/utilities -DPVRDMA_VERSION='"$(VERSION)"'
+vswitchd_plugin_ovs_pvrdma_nvme_SOURCES = \
+	lib/wire/gateway-msg.h \
+	utilities/gateway/connections.c \
+	utilities/gateway/connections.h \
+	utilities/gateway/link.c \
+	utilities/gateway/link.h \
+	utilities/gateway/nvme.c \
+	utilities/gateway/nvme.h \
+	utilities/gateway/ovs-pvrdma-nvme.c \
+	utilities/gateway/queue.c \
+	utilities/gateway/queue.h \
+	utilities/tool/tool.c \
+	utilities/vm/confine.c \
+	utilities/vm/identity.c
+vswitchd_plugin_ovs_pvrdma_nvme_LDADD = libpvrdma-base.la -lseccomp -lrdmacm \
+	-libverbs
+
 bin_PROGRAMS += utilities/pvrdma-vm
 utilities_pvrdma_vm_CPPFLAGS = $(PV_CPPFLAGS) -I$(srcdir)/utilities \
 	$(XML_CFLAGS) \
@@ -159,6 +180,7 @@ utilities_pvrdma_ctl_SOURCES = \
 	utilities/ctl/doctor/doctor-domains.c \
 	utilities/ctl/doctor/doctor-expiry.c \
 	utilities/ctl/doctor/doctor-fabric.c \
+	utilities/ctl/doctor/doctor-gateway.c \
 	utilities/ctl/doctor/doctor-kernel.c \
 	utilities/ctl/doctor/doctor-keys.c \
 	utilities/ctl/doctor/doctor-ports.c \
@@ -242,9 +264,11 @@ dist_machines_DATA = \
 	utilities/machines/cache.py \
 	utilities/machines/demo.py \
 	utilities/machines/device_bench.py \
+	utilities/machines/device_gateway.py \
 	utilities/machines/device_hca.py \
 	utilities/machines/device_load.py \
 	utilities/machines/device_roce.py \
+	utilities/machines/fabric.py \
 	utilities/machines/guest.py \
 	utilities/machines/image.py \
 	utilities/machines/lan.py \

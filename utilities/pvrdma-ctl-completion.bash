@@ -17,6 +17,7 @@ _pvrdma_ctl_argument() {
     PORT) _pvrdma_ctl_names Port name ;;
     HOST) _pvrdma_ctl_names Host name ;;
     DOMAIN) virsh list --all --name 2>/dev/null ;;
+    PROTOCOL) echo protocol=nvme ;;
     GID) _pvrdma_ctl_names Native_Endpoint gid ;;
     VLAN) _pvrdma_ctl_names Native_Endpoint vlan ;;
     GROUP) _pvrdma_ctl_names Port_Group name ;;

@@ -73,7 +73,7 @@ noinst_LTLIBRARIES += libpvrdma-agent.la
 libpvrdma_agent_la_CPPFLAGS = $(AGENT_CPPFLAGS) -I$(builddir) \
 	-DPVRDMA_AGENT_VERSION='"$(VERSION)"' \
 	-DPVRDMA_PKGLIBEXECDIR='"$(pkglibexecdir)"' \
-	-DPVRDMA_SBINDIR='"$(sbindir)"'
+	-DPVRDMA_BINDIR='"$(bindir)"' -DPVRDMA_SBINDIR='"$(sbindir)"'
 libpvrdma_agent_la_LIBADD = libpvrdma-idl.la libpvrdma-settings.la
 libpvrdma_agent_la_SOURCES = \
 	lib/wire/port-msg-cm.h \
@@ -226,6 +226,12 @@ libpvrdma_agent_la_SOURCES = \
 	vswitchd-plugin/agent/connect/wish.h \
 	vswitchd-plugin/agent/far.c \
 	vswitchd-plugin/agent/far.h \
+	vswitchd-plugin/agent/gateway/gateway-process.c \
+	vswitchd-plugin/agent/gateway/gateway-process.h \
+	vswitchd-plugin/agent/gateway/gateway-routes.c \
+	vswitchd-plugin/agent/gateway/gateway-routes.h \
+	vswitchd-plugin/agent/gateway/gateways.c \
+	vswitchd-plugin/agent/gateway/gateways.h \
 	vswitchd-plugin/agent/handlers.c \
 	vswitchd-plugin/agent/handlers.h \
 	vswitchd-plugin/agent/observers.c \
@@ -303,6 +309,8 @@ libpvrdma_agent_la_SOURCES = \
 	vswitchd-plugin/agent/report/blocked-lanes.h \
 	vswitchd-plugin/agent/report/commands.c \
 	vswitchd-plugin/agent/report/commands.h \
+	vswitchd-plugin/agent/report/gateway-report.c \
+	vswitchd-plugin/agent/report/gateway-report.h \
 	vswitchd-plugin/agent/report/health.c \
 	vswitchd-plugin/agent/report/health.h \
 	vswitchd-plugin/agent/report/live-paths.c \
@@ -374,6 +382,8 @@ libpvrdma_agent_la_SOURCES = \
 	vswitchd-plugin/agent/util/events.h \
 	vswitchd-plugin/agent/util/guest-pair.c \
 	vswitchd-plugin/agent/util/guest-pair.h \
+	vswitchd-plugin/agent/util/helper.c \
+	vswitchd-plugin/agent/util/helper.h \
 	vswitchd-plugin/agent/util/history.c \
 	vswitchd-plugin/agent/util/history.h \
 	vswitchd-plugin/agent/util/memfd.c \

@@ -514,7 +514,7 @@ cm_conn_tick(struct cm_conn *conn)
     unsigned int period = conn->table->ops->repeat_ticks;
 
     conn->n_ticks++;
-    if (conn->state == CM_ESTABLISHED) {
+    if (conn->state == CM_ESTABLISHED && !cm_conn_rests(conn)) {
         keep(conn);
     }
     if (!awaits_answer(conn) || conn->n_ticks < 2

@@ -158,6 +158,15 @@ void cm_conn_resume(struct cm_conn *);
 bool cm_conn_joins(const struct cm_conn *, const uint8_t own_gid[16],
                    const uint8_t peer_gid[16]);
 
+/* Does 'conn' need no cm_conn_tick() for now?  See CM_MSG_REDIRECTED. */
+static inline bool
+cm_conn_rests(const struct cm_conn *conn)
+{
+    return conn->state == CM_ESTABLISHED
+           && (conn->active ? conn->sent.flags : conn->heard.flags)
+              & CM_MSG_REDIRECTED;
+}
+
 /* Is a connection in 'state' being set up? */
 static inline bool
 cm_is_connecting(enum cm_state state)

@@ -130,6 +130,22 @@ struct cm_msg {
  * and drops it if the answer follows meanwhile. */
 #define CM_MSG_FIRST 16
 
+/* In a REQ: the sender follows PORT_CM_REDIRECT. */
+#define CM_MSG_FOLLOWS 32
+
+/* This REQ has followed one, and has a struct cm_msg_target behind the guest's
+ * private data.  Its connection has no periodic KEEPs: the array at the other
+ * side of the gateway ends it if the guest falls silent. */
+#define CM_MSG_REDIRECTED 64
+
+#define CM_MSG_TARGET_OFS 56
+
+/* What the guest has asked for. */
+struct cm_msg_target {
+    uint8_t gid[16];
+    uint32_t service;
+};
+
 /* Returns the term of the connection with these numbers, in host order. */
 static inline uint32_t
 cm_msg_term(uint32_t from, uint32_t to)

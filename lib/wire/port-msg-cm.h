@@ -75,6 +75,10 @@ struct port_msg_cm_lookup {
 #define PORT_CM_GONE 1
 #define PORT_CM_NO_PORT 2       /* With EHOSTUNREACH: no port has the GID. */
 
+/* With EREMCHG, for a request with CM_MSG_FOLLOWS: a gateway stands in for
+ * 'peer_gid'.  Its GID is in 'peer', and its service in 'service'. */
+#define PORT_CM_REDIRECT 4
+
 struct port_msg_cm {
     struct port_msg_hdr hdr;
     uint8_t own_gid[16];        /* A GID of the sender's port. */

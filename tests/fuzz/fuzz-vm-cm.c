@@ -172,7 +172,7 @@ step(struct cm_proxy *proxy, struct fuzz_input *in)
         break;
     default:
         if (how) {
-            struct cm_proxy_rtr rtr = { 0, 1 };
+            struct cm_proxy_rtr rtr = { 0, 1, NULL };
 
             cm_proxy_correct_rtr(proxy, 0, ids[how & 1], 0, &rtr);
             FUZZ_CHECK(rtr.rq_psn < 1 << 24);

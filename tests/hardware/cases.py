@@ -7,12 +7,14 @@ import io
 import os
 import re
 import subprocess
+from pathlib import Path
 
 import speed
 import verbs_peer
 from commands import scaled
 from ends import OnPort, Plain, run_pair
 from machines import Failure, wait_for
+from machines.device_gateway import started
 from runner import Skip
 from sandbox import ADDRESSES, NATIVE_PORT, Sandbox
 from vms import PlayedVm
@@ -174,8 +176,16 @@ def moves(bed):
             mix.end_exact()
 
 
-def between_vms(bed):
+def exercise(guest):
     """The initiator compares each block that it reads."""
+    for words in ('op=write n=4 size=131072',
+                  'op=mix n=16 size=4096 skew=1024',
+                  'op=mix n=16 size=8192 invalidate=local',
+                  'op=read n=4 size=131072'):
+        guest.run('io ' + words)
+
+
+def between_vms(bed):
     bed.ports()
     before = set(bed.sandbox.history())
     guest, target = (
@@ -187,16 +197,35 @@ def between_vms(bed):
         guest.run('connect to=' + target.address)
         wait_for('the device', lambda: '(transport)' in bed.sandbox.appctl(
             'h1', 'pvrdma/show'))
-        for words in ('op=write n=4 size=131072',
-                      'op=mix n=16 size=4096 skew=1024',
-                      'op=mix n=16 size=8192 invalidate=local',
-                      'op=read n=4 size=131072'):
-            guest.run('io ' + words)
+        exercise(guest)
         if guest.disk() != target.disk():
             raise Failure('the target has other data than were written')
         problem = left_device(bed.sandbox, before)
     if problem:
         raise Failure(problem + '\n' + guest.log())
+
+
+def through_gateway(bed):
+    """The array is a plain program on the same device."""
+    for_devices('rping')
+    bed.ports()
+    array, disk = bed.device.address, Path(bed.sandbox.logs, 'array.disk')
+    guest = PlayedVm(bed.sandbox, 'h1p1', ADDRESSES['h1p1'], 'initiator')
+    ctl = functools.partial(bed.sandbox.run, 'h1', 'pvrdma-ctl',
+                            '--wait=hosts')
+    ctl('native-add', 'dvs0', array, 'protocol=nvme')
+    with guest, started(bed.options.build + '/tests/nvme-array', array, disk):
+        try:
+            guest.start()
+            guest.run('connect to=' + array)
+            exercise(guest)
+            if guest.disk() != disk.read_bytes():
+                raise Failure('the array has other data than were written')
+        except Failure as failure:
+            raise Failure('\n'.join([str(failure),
+                                     *bed.sandbox.history()[-5:]])) from None
+        finally:
+            ctl('native-del', 'dvs0', array)
 
 
 def with_native(program, remote, bed):
@@ -226,6 +255,7 @@ def make_list(with_peer):
               for program in ('data', 'rc', 'uc', 'srq', 'rping')]
     cases.append(('hca/moves', 'to tcp and back under traffic', moves))
     cases.append(('vm/nvme', "NVMe between two VMs' devices", between_vms))
+    cases.append(('vm/gateway', 'NVMe to an array', through_gateway))
     cases.append(('speed/programs', 'a round trip', speed.programs))
     cases.append(('speed/vms', 'an NVMe read', speed.vms))
     for group in ['native'] + ['peer'] * with_peer:

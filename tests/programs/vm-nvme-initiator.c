@@ -8,7 +8,7 @@
  *
  * It remembers what it has written to each block and compares all reads.
  *
- *   connect to=ADDRESS [port=] [nqn=] [queue=] [timeout=SECONDS]
+ *   connect to=ADDRESS [port=] [nqn=] [queue=] [mtu=ENUM] [timeout=SECONDS]
  *               Makes the admin queue and one I/O queue.  'queue' is the size
  *               that it asks for.
  *   disconnect  Drains and destroys both.
@@ -511,6 +511,7 @@ do_connect(void)
     uint16_t size = number_option("queue", QUEUE_SIZE);
     uint8_t gid[16];
 
+    vm_kernel_path_mtu = number_option("mtu", vm_kernel_path_mtu);
     parse_gid(word_option("to", ""), gid);
     snprintf(data.subsystem, sizeof data.subsystem, "%s",
              word_option("nqn", ""));

@@ -15,12 +15,13 @@
 #define PORT_SPACE_TCP 0x106
 
 /* What Linux chooses on an Ethernet with an MTU of 1500. */
-#define PATH_MTU 3
 #define ACK_TIMEOUT 18
 #define RETRIES 7
 
 #define DRAIN_WR_ID UINT64_MAX
 #define DRAIN_TIMEOUT_MS 30000
+
+uint8_t vm_kernel_path_mtu = 3;
 
 int64_t
 vm_kernel_now_ms(void)
@@ -215,7 +216,8 @@ ready_qp(struct vm_link *link, const struct drv_mad *mad)
 {
     bool req = mad->kind == DRV_MAD_REQ;
     struct drv_qp_attr attr = {
-        .state = IBV_QPS_RTR, .path_mtu = req ? mad->path_mtu : PATH_MTU,
+        .state = IBV_QPS_RTR,
+        .path_mtu = req ? mad->path_mtu : vm_kernel_path_mtu,
         .rq_psn = receive_psn(link), .sq_psn = mad->psn, .dest_qpn = mad->qpn,
         .max_rd_atomic = mad->responder_resources,
         .max_dest_rd_atomic = mad->initiator_depth,
@@ -264,7 +266,7 @@ vm_link_connect(struct vm_link *link, const uint8_t gid[16], uint16_t port,
     req.responder_resources =
         link->kernel->driver->shared->caps.max_qp_rd_atom;
     req.retry_count = RETRIES;
-    req.path_mtu = PATH_MTU;
+    req.path_mtu = vm_kernel_path_mtu;
     req.ack_timeout = ACK_TIMEOUT;
     memcpy(req.sgid, link->kernel->gid, sizeof req.sgid);
     memcpy(req.dgid, gid, sizeof req.dgid);

@@ -82,6 +82,8 @@ struct vm_kernel {
                     const uint8_t peer_gid[16]);
 };
 
+extern uint8_t vm_kernel_path_mtu;      /* Of requests; as enum ibv_mtu. */
+
 int vm_kernel_start(struct vm_kernel *, struct vm_driver *,
                     const uint8_t gid[16]);
 bool vm_kernel_run(struct vm_kernel *, int fd, int timeout_ms);

@@ -12,12 +12,14 @@ import time
 from pathlib import Path
 from typing import NamedTuple, Sequence
 
-from . import Failure, device_hca, device_load, device_roce, switch, usage
+from . import Failure, device_gateway, device_hca, device_load, device_roce
+from . import switch, usage
 from .device_load import ON_ONE_HOST, PATHS, Load, Work
 
 DEFAULT_PATHS = ('memcpy', 'tcp')
 DEFAULT_TESTS = ('read-4k-1x1', 'read-4k-1x32', 'read-4k-32x1',
                  'read-128k-1x8', 'write-128k-1x8', 'idle', 'busy')
+WITH_TAPS = (device_roce.PATH, device_gateway.PATH)
 ROUND_S = 0.3
 SILENCE_S = 1
 ROW = '{:<7} {:<15} {:<12} {:>10} {:>8} {:>7} {:>7} {:>11}'
@@ -64,8 +66,8 @@ def report(path: str, work: Work, rounds: dict[str, list[Figures]]) -> None:
             '' if is_plain or way == 'stepped' else f'{median.rate:,.0f}',
             f'{median.cpu_us:.2f}', f'{ratio:.2f}',
             f'{median.calls:.2f}'.replace('nan', '?'),
-            '' if is_plain else f'{median.interrupts:.2f}').rstrip(),
-            flush=True)
+            '' if is_plain or path == device_gateway.PATH
+            else f'{median.interrupts:.2f}').rstrip(), flush=True)
 
 
 def compare(program: str, path: str, ports: list[switch.Port], work: Work,
@@ -104,6 +106,19 @@ def compare_roce(program: str, works: list[Work], n_rounds: int) -> None:
             with device_roce.start(program, work, way, ports) as load:
                 rounds.setdefault(name, []).append(measure(load, way.how))
         report('roce', work, rounds)
+
+
+def compare_gateway(programs: Path, works: list[Work], n_rounds: int) -> None:
+    for work in works:
+        device_gateway.check_work(work)
+    with device_gateway.Site(programs) as site:
+        site.set_up()
+        for work in works:
+            rounds: dict[str, list[Figures]] = {}
+            for way in device_gateway.WAYS * n_rounds:
+                with site.start(way, work) as load:
+                    rounds.setdefault(way, []).append(measure(load, 'free'))
+            report(device_gateway.PATH, work, rounds)
 
 
 def measure_idle(program: str, path: str, ports: list[switch.Port],
@@ -145,13 +160,14 @@ def run_in_sandbox(bindir: Path, path: str) -> int:
     """A real adapter's addresses are in this network namespace."""
     network = 'loopback' if path.startswith('hca=') else 'namespaces'
     with tempfile.TemporaryDirectory() as sysfs:
+        env = {**os.environ, switch.INSIDE: path}
+        if path in ('hca', device_gateway.PATH):
+            env.update(PVRDMA_SYSFS=sysfs, PVRDMA_FABRIC=sysfs + '/fabric')
         return subprocess.call(
             [str(bindir / 'pvrdma-sandbox'), '--hosts=2',
              f'--network={network}', *['--ethernet'] * (path == 'roce'),
-             *['--trust=vm-user'] * (path == device_roce.PATH), '--',
-             sys.executable, *sys.argv],
-            env={**os.environ, switch.INSIDE: path,
-                 **({'PVRDMA_SYSFS': sysfs} if path == 'hca' else {})})
+             *['--trust=vm-user'] * (path in WITH_TAPS), '--',
+             sys.executable, *sys.argv], env=env)
 
 
 def check_path(path: str, names: Sequence[str]) -> None:
@@ -169,10 +185,13 @@ def run(bindir: Path, names: Sequence[str], n_rounds: int) -> int:
     program = str(bindir.parent / 'tests/bench/nvme-load')
     paths = [one for one in PATHS if one in names] \
         + [name for name in names if name.startswith('hca=')]
+    defaults: Sequence[str] = DEFAULT_TESTS
+    if os.environ.get(switch.INSIDE) == device_gateway.PATH:
+        defaults = device_gateway.DEFAULT_TESTS
     tests = [SPECIAL_TESTS.get(name) or device_load.parse_work(name) for name
-             in [name for name in names if name not in paths] or DEFAULT_TESTS]
+             in [name for name in names if name not in paths] or defaults]
     for path in paths:
-        if path.startswith(('hca', device_roce.PATH)):
+        if path.startswith(('hca', *WITH_TAPS)):
             check_path(path, names)
     if not os.path.exists(program):
         raise Failure('the simulated guests are only in a build tree; run '
@@ -185,6 +204,9 @@ def run(bindir: Path, names: Sequence[str], n_rounds: int) -> int:
                    for path in paths or DEFAULT_PATHS)
     path = os.environ[switch.INSIDE]
     works = [test for test in tests if isinstance(test, Work)]
+    if path == device_gateway.PATH:
+        compare_gateway(bindir.parent / 'tests', works, n_rounds)
+        return 0
     if path == device_roce.PATH:
         compare_roce(program, works, n_rounds)
         return 0

@@ -12,7 +12,8 @@ from typing import Callable, Iterator, NamedTuple, Sequence
 from . import Failure, output, spawn, wait_for
 from .switch import Port
 
-PATHS = ('memcpy', 'direct', 'tcp', 'relay', 'roce', 'kernel-roce', 'hca')
+PATHS = ('memcpy', 'direct', 'tcp', 'relay', 'roce', 'kernel-roce', 'hca',
+         'gateway')
 ON_ONE_HOST = ('memcpy', 'direct')
 PORT_OPTIONS = {'direct': ['direct-group=bench'], 'relay': ['trust=none']}
 MAX_BYTES = 64 << 20            # Under way; the guests map each page.

@@ -230,11 +230,10 @@ create_filter(uint32_t action, const char *const calls[], size_t n)
     return filter;
 }
 
+/* Adds the rules of a device to 'filter', loads it and frees it. */
 static void
-confine_calls(bool hca)
+confine_calls(scmp_filter_ctx filter, bool hca)
 {
-    scmp_filter_ctx filter = create_filter(SCMP_ACT_TRAP, plain_calls,
-                                           N_ELEMENTS(plain_calls));
     const uint32_t pid = getpid();
 
     for (size_t i = 0; i < N_ELEMENTS(rules); i++) {
@@ -391,7 +390,31 @@ confine_process(bool hca)
         fatal(tool_failure, "cannot set no_new_privs: %s", strerror(errno));
     }
     confine_files(hca);
-    confine_calls(hca);
+    confine_calls(create_filter(SCMP_ACT_TRAP, plain_calls,
+                                N_ELEMENTS(plain_calls)), hca);
+}
+
+/* Gives an NVMe gateway the limits of a device with an HCA, or exits.  Other
+ * calls only fail, since the preloaded library tries some and does without. */
+void
+confine_gateway(void)
+{
+    scmp_filter_ctx filter = create_filter(SCMP_ACT_ERRNO(EOPNOTSUPP),
+                                           plain_calls,
+                                           N_ELEMENTS(plain_calls));
+    const struct scmp_arg_cmp event_channel[] = {
+        SCMP_A0(SCMP_CMP_EQ, AF_UNIX),
+        SCMP_A1(SCMP_CMP_EQ, SOCK_DGRAM | SOCK_CLOEXEC),
+    };
+
+    add(filter, SCMP_ACT_ALLOW, "socket", 2, event_channel);
+    add(filter, SCMP_ACT_ALLOW, "msync", 0, NULL);
+    add(filter, SCMP_ACT_ALLOW, "preadv2", 0, NULL);
+    if (prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0)) {
+        fatal(tool_failure, "cannot set no_new_privs: %s", strerror(errno));
+    }
+    confine_files(true);
+    confine_calls(filter, true);
 }
 
 /* Lets 'filter' allow the allocation of memory, loads it and frees it. */

@@ -27,6 +27,7 @@
 bool confine_can_allow_hca(void);
 void confine_keep_hca_directory(void);
 void confine_process(bool hca);
+void confine_gateway(void);
 void confine_inspector(void);
 void confine_doorbell_server(void);
 

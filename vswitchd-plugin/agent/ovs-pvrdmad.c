@@ -31,6 +31,7 @@
 #include "agent/config/vm-user.h"
 #include "agent/connect/connect.h"
 #include "agent/far.h"
+#include "agent/gateway/gateways.h"
 #include "agent/observers.h"
 #include "agent/peer/ipsec.h"
 #include "agent/port/mobility.h"
@@ -278,6 +279,14 @@ raise_limits(void)
         limit.rlim_cur = limit.rlim_max;
         setrlimit(RLIMIT_NOFILE, &limit);
     }
+
+    /* For gateways, which max-pinned bounds. */
+    limit = (struct rlimit) { RLIM_INFINITY, RLIM_INFINITY };
+    if (setrlimit(RLIMIT_MEMLOCK, &limit)
+        && !getrlimit(RLIMIT_MEMLOCK, &limit)) {
+        limit.rlim_cur = limit.rlim_max;
+        setrlimit(RLIMIT_MEMLOCK, &limit);
+    }
 }
 
 static bool
@@ -383,6 +392,7 @@ run_once(struct ovs_view *view, struct host_config *hc)
         uplinks_configure(&configs);
         uplink_configs_clear(&configs);
         ovs_view_get_ports(view, &configs);
+        gateways_adopt();
         registry_update(&configs);
         port_configs_clear(&configs);
         shash_destroy(&configs);
@@ -485,6 +495,7 @@ main(int argc, char *argv[])
         wait_once(&exit_request, view, unixctl);
     }
 
+    gateways_destroy(exit_request.cleanup);
     if (exit_request.cleanup) {
         cluster_withdraw();
     }

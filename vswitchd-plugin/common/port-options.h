@@ -43,6 +43,9 @@ enum port_ids {
     PORT_IDS_NATIVE,
 };
 
+/* For each message that recommends PORT_IDS_NATIVE. */
+#define PORT_NATIVE_PRICE "a VM cannot be migrated, saved or reloaded"
+
 struct port_options {
     /* Identity. */
     char *companion;            /* Ethernet Interface to follow, or NULL. */

@@ -319,7 +319,8 @@ ucma_say_again(struct ucma_port *port, bool new_agent)
     CM_TABLE_FOR_EACH (conn, &port->conns) {
         struct ucma_id *id = id_cast(conn);
 
-        any = any || conn->state != CM_CLOSED || id->timewait;
+        any = any || id->timewait
+              || (conn->state != CM_CLOSED && !cm_conn_rests(conn));
         if (new_agent) {
             cm_conn_resume(conn);
         } else {

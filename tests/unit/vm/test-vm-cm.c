@@ -298,7 +298,7 @@ has_ids(void)
 static uint32_t
 rq_psn(uint32_t qpn, uint32_t dest_qpn, uint32_t psn)
 {
-    struct cm_proxy_rtr rtr = { psn, 4 };
+    struct cm_proxy_rtr rtr = { psn, 4, NULL };
 
     cm_proxy_correct_rtr(proxy, qpn, peer, dest_qpn, &rtr);
     CU_ASSERT(rtr.path_mtu == 4);       /* Between ports it stays. */
@@ -410,7 +410,7 @@ test_cm_ipv6(void)
 static bool
 has_native_rtr(void)
 {
-    struct cm_proxy_rtr rtr = { GUEST_PSN, 4 };
+    struct cm_proxy_rtr rtr = { GUEST_PSN, 4, NULL };
 
     cm_proxy_correct_rtr(proxy, GUEST_QPN, peer, PEER_QPN, &rtr);
     return rtr.rq_psn == PEER_PSN && rtr.path_mtu == 2;

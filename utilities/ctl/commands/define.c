@@ -37,6 +37,29 @@ has_flag(const struct ctl_context *ctx, const char *name)
     return shash_find(&ctx->options, name) != NULL;
 }
 
+/* Gives 'native' the protocol that 'word' names, or sets ctx->error. */
+void
+define_set_protocol(struct ctl_context *ctx,
+                    const struct pvrec_native_endpoint *native,
+                    const char *word)
+{
+    bool is_nvme = value_is_word(word, "nvme") || value_is_word(word, "nvmeof")
+                   || value_is_word(word, "nvme-of")
+                   || value_is_word(word, "nvme-rdma");
+
+    if (!is_nvme && !value_is_word(word, "any")
+        && !value_is_word(word, "none")) {
+        ctl_error(ctx, "protocol=%s: only NVMe has a gateway; give "
+                  "protocol=nvme, or protocol=any for none", word);
+    } else if (ovsdb_idl_server_has_column(
+                   ctx->idl, &pvrec_native_endpoint_col_protocol)) {
+        pvrec_native_endpoint_set_protocol(native, is_nvme ? "nvme" : NULL);
+    } else if (is_nvme) {
+        ctl_error(ctx, "protocol=%s: the database has a schema before 1.5.0; "
+                  PVCTL_CONVERT_REMEDY, word);
+    }
+}
+
 /* Returns false, with ctx->error set, if the database cannot hold
  * definitions. */
 bool

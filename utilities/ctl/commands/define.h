@@ -16,6 +16,7 @@
 
 #include "db-ctl-base.h"
 
+struct pvrec_native_endpoint;
 struct pvrec_port;
 struct pvrec_port_group;
 struct settings;
@@ -24,6 +25,8 @@ extern const struct ctl_command_syntax define_commands[];
 
 int define_parse_target(struct ctl_context *, const char **switchp,
                         const char **namep);
+void define_set_protocol(struct ctl_context *,
+                         const struct pvrec_native_endpoint *, const char *);
 bool define_check_schema(struct ctl_context *);
 const struct pvrec_port *define_insert_port(struct ctl_context *,
                                             const char *switch_,

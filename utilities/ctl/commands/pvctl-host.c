@@ -12,6 +12,7 @@
 #include <string.h>
 
 #include "common/roce-options.h"
+#include "ctl/base/warnings.h"
 #include "ctl/commands/leftovers.h"
 #include "ctl/db/hostnames.h"
 #include "ctl/db/liveness.h"
@@ -119,12 +120,30 @@ cmd_host_list(struct ctl_context *ctx)
 }
 
 static void
+warn_of_gateways(struct ctl_context *ctx, const char *host)
+{
+    const struct pvrec_port_binding *b = NULL;
+
+    PVREC_PORT_BINDING_FOR_EACH (b, ctx->idl) {
+        const char *vm = smap_get(&b->options, "gateway-for");
+
+        if (vm && !strcmp(b->host, host)) {
+            warnings_add("host %s has %s, the NVMe gateway of port %s, which "
+                         "does not move with the VM; \"nvme reset\" in the "
+                         "moved guest frees it, else the guest reconnects "
+                         "when the host stops", host, b->port, vm);
+        }
+    }
+}
+
+static void
 cmd_host_drain(struct ctl_context *ctx)
 {
     const struct pvrec_host *host = get_host(ctx, ctx->argv[1]);
 
     if (host) {
         pvrec_host_set_drain(host, true);
+        warn_of_gateways(ctx, host->name);
     }
 }
 
@@ -273,7 +292,7 @@ cmd_uplink_list(struct ctl_context *ctx)
 
 const struct ctl_command_syntax pvctl_host_commands[] = {
     { "host-list", 0, 0, "", pre_host_list, cmd_host_list, NULL, "", RO },
-    { "host-drain", 1, 1, "HOST", pre_host, cmd_host_drain, NULL, "", RW },
+    { "host-drain", 1, 1, "HOST", pre_host_list, cmd_host_drain, NULL, "", RW },
     { "host-undrain", 1, 1, "HOST", pre_host, cmd_host_undrain, NULL, "",
       RW },
     { "host-del", 1, 1, "HOST", pre_host_del, cmd_host_del, NULL,

@@ -189,8 +189,9 @@ cmd_show(struct ctl_context *ctx)
         PVREC_NATIVE_ENDPOINT_FOR_EACH (native, ctx->idl) {
             if (!strcmp(native->switch_, sw->name)) {
                 escape_format(&ctx->output,
-                              "    native %s, vlan %"PRId64"%s%s\n",
+                              "    native %s, vlan %"PRId64"%s%s%s\n",
                               native->gid, native->vlan,
+                              native->protocol ? ", protocol nvme" : "",
                               native->description[0] ? ": " : "",
                               native->description);
             }

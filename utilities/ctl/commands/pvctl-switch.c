@@ -14,6 +14,7 @@
 
 #include "common/pod-name.h"
 #include "common/value.h"
+#include "ctl/base/warnings.h"
 #include "ctl/commands/define.h"
 #include "ctl/definitions/clean.h"
 #include "ctl/definitions/outcome.h"
@@ -427,22 +428,41 @@ means_vlan(const char *word, bool named_only)
             && (n || strchr(s, '.') == strrchr(s, '.')));
 }
 
-/* Takes "[VLAN] [DESCRIPTION]", the words behind the GID.  "vlan=VLAN" and
- * "description=TEXT" may stand in any order.  Returns false, with ctx->error
- * set, if the words are something else. */
+/* Returns the value of 'word' if that is meant as "protocol=VALUE". */
+static const char *
+get_protocol(const char *word)
+{
+    size_t n = strcspn(word, "=");
+    char *key = xmemdup0(word, n);
+    bool is_meant = value_is_word(key, "protocol")
+                    || value_is_word(key, "proto")
+                    || value_is_near(key, "protocol");
+
+    free(key);
+    return is_meant && word[n] == '=' ? &word[n + 1] : NULL;
+}
+
+/* Takes "[VLAN] [DESCRIPTION]", the words behind the GID.  "vlan=VLAN",
+ * "description=TEXT" and "protocol=WORD" may stand in any order.  Returns
+ * false, with ctx->error set, if the words are something else. */
 static bool
 parse_native(struct ctl_context *ctx, int64_t *vlanp,
-             const char **descriptionp)
+             const char **descriptionp, const char **protocolp)
 {
     static const char prefix[] = "description=";
     bool has_vlan = false;
 
     *vlanp = 0;
-    *descriptionp = NULL;
+    *descriptionp = *protocolp = NULL;
     for (int i = 3; i < ctx->argc && !ctx->error; i++) {
         const char *word = ctx->argv[i];
 
-        if (means_vlan(word, i > 3)) {
+        if (get_protocol(word)) {
+            if (*protocolp) {
+                ctl_error(ctx, "%s: the protocol is given twice", word);
+            }
+            *protocolp = get_protocol(word);
+        } else if (means_vlan(word, i > (*protocolp ? 4 : 3))) {
             if (has_vlan) {
                 ctl_error(ctx, "%s: the VLAN is given twice; a description "
                           "like it needs %s", word, prefix);
@@ -464,13 +484,13 @@ parse_native(struct ctl_context *ctx, int64_t *vlanp,
 static void
 cmd_native_add(struct ctl_context *ctx)
 {
-    const char *switch_ = ctx->argv[1], *description;
+    const char *switch_ = ctx->argv[1], *description, *protocol;
     const struct pvrec_native_endpoint *native;
     int64_t vlan;
     char *gid;
 
     if (!pvctl_check_switch(ctx, switch_)
-        || !parse_native(ctx, &vlan, &description)
+        || !parse_native(ctx, &vlan, &description, &protocol)
         || !(gid = clean_parse_gid(ctx, ctx->argv[2]))) {
         return;
     }
@@ -486,6 +506,13 @@ cmd_native_add(struct ctl_context *ctx)
     }
     if (description) {
         pvrec_native_endpoint_set_description(native, description);
+    }
+    if (protocol && !ctx->error) {
+        define_set_protocol(ctx, native, protocol);
+    } else if (description && !native->protocol
+               && value_is_word(description, "nvme")) {
+        warnings_add("\"%s\" is taken as the description; a gateway needs "
+                     "protocol=nvme", description);
     }
     free(gid);
 }
@@ -515,14 +542,19 @@ cmd_native_del(struct ctl_context *ctx)
 static void
 cmd_native_list(struct ctl_context *ctx)
 {
-    static const char *const headings[] = {
-        "switch", "vlan", "gid", "description", NULL
+    const char *headings[] = {
+        "switch", "vlan", "gid", "description", NULL, NULL
     };
     const char *switch_ = ctx->argc > 1 ? ctx->argv[1] : NULL;
     const struct pvrec_native_endpoint *native;
 
     if (switch_ && !pvctl_check_switch(ctx, switch_)) {
         return;
+    }
+
+    /* Scripts may take the rest of a line for the description. */
+    PVREC_NATIVE_ENDPOINT_FOR_EACH (native, ctx->idl) {
+        headings[4] = native->protocol ? "protocol" : headings[4];
     }
     ctx->table = pvctl_table_create(headings);
     PVREC_NATIVE_ENDPOINT_FOR_EACH (native, ctx->idl) {
@@ -532,6 +564,10 @@ cmd_native_list(struct ctl_context *ctx)
             pvctl_cell_integer(ctx->table, native->vlan);
             pvctl_cell_string(ctx->table, native->gid);
             pvctl_cell_string(ctx->table, native->description);
+            if (headings[4]) {
+                pvctl_cell_string(ctx->table,
+                                  native->protocol ? native->protocol : "");
+            }
         }
     }
 }
@@ -549,8 +585,8 @@ const struct ctl_command_syntax pvctl_switch_commands[] = {
       "--if-exists,--force", RW },
     { "port-list", 0, 1, "[SWITCH]", pre_switch, cmd_port_list, NULL, "",
       RO },
-    { "native-add", 2, 4, "SWITCH GID [VLAN] [DESCRIPTION]", pre_native,
-      cmd_native_add, NULL, "--may-exist", RW },
+    { "native-add", 2, 5, "SWITCH GID [VLAN] [DESCRIPTION] [PROTOCOL]",
+      pre_native, cmd_native_add, NULL, "--may-exist", RW },
     { "native-del", 2, 3, "SWITCH GID [VLAN]", pre_native, cmd_native_del,
       NULL, "--if-exists", RW },
     { "native-list", 0, 1, "[SWITCH]", pre_native, cmd_native_list, NULL, "",

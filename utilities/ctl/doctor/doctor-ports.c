@@ -17,6 +17,7 @@
 #include <unistd.h>
 
 #include "base/selinux.h"
+#include "common/port-options.h"
 #include "ctl/base/probe.h"
 #include "dirs.h"
 #include "openvswitch/shash.h"
@@ -157,7 +158,8 @@ check_native(struct doctor *doctor, const char *name)
         if (probe_get(admitted, name, JSON_TRUE)) {
             doctor_report(doctor, DOCTOR_OK, "native", NULL,
                           "%s: the VM reaches only ports; native endpoints "
-                          "need options:ids=native, or an uplink of type=roce",
+                          "need protocol=nvme, an uplink of type=roce, or "
+                          "options:ids=native, with which "PORT_NATIVE_PRICE,
                           name);
         }
         return;
@@ -289,7 +291,9 @@ check_port(struct doctor *doctor, const char *name)
                       probe_get_string(port, "bridge"));
     } else if (port) {
         check_state(doctor, name, port);
-        check_native(doctor, name);
+        if (!doctor_check_gateways(doctor, name, port)) {
+            check_native(doctor, name);
+        }
         check_vm(doctor, name, port);
         check_relays(doctor, name, port);
         check_ipsec(doctor, name, port);

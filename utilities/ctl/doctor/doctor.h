@@ -103,6 +103,8 @@ void doctor_check_fabric(struct doctor *, const char *uplink);
 void doctor_check_copies(struct doctor *, const char *port);
 void doctor_check_tap(struct doctor *, const char *name,
                       const struct json *port);
+bool doctor_check_gateways(struct doctor *, const char *name,
+                           const struct json *port);
 void doctor_check_limits(struct doctor *);
 void doctor_check_shared_ram(struct doctor *);
 void doctor_check_selinux(struct doctor *);

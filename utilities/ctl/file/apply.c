@@ -55,7 +55,8 @@ add_part(struct parts *parts, struct ctl_context *ctx,
         smap_add(&parts->external_ids, id, value);
     } else if (option && kind == STATEMENT_SWITCH) {
         smap_add(&parts->options, option, value);
-    } else if (!strcmp(key, "description")) {
+    } else if (!strcmp(key, "description")
+               || (kind == STATEMENT_NATIVE && !strcmp(key, "protocol"))) {
         smap_add(&parts->settings.options, key, value);
     } else if (!value[strspn(value, VALUE_SEPARATORS)]
                && strcmp(key, "peers") != 0) {
@@ -138,11 +139,12 @@ write_native(struct ctl_context *ctx, const struct statement *s,
              struct parts *parts, const void *old)
 {
     const char *description = smap_get(&s->settings, "description");
+    const char *protocol = smap_get(&s->settings, "protocol");
 
     if (smap_count(&s->settings) - smap_count(&parts->external_ids)
-        > (description ? 2 : 1)) {
-        ctl_error(ctx, "the settings of a native endpoint are vlan and "
-                  "description");
+        > 1U + !!description + !!protocol) {
+        ctl_error(ctx, "the settings of a native endpoint are vlan, protocol "
+                  "and description");
         return NULL;
     }
 
@@ -157,6 +159,7 @@ write_native(struct ctl_context *ctx, const struct statement *s,
     pvrec_native_endpoint_set_gid(row, gid);
     pvrec_native_endpoint_set_vlan(row, parts->settings.vlan);
     pvrec_native_endpoint_set_description(row, description ? description : "");
+    define_set_protocol(ctx, row, protocol ? protocol : "any");
     pvrec_native_endpoint_set_external_ids(row, &parts->external_ids);
     free(gid);
     return row;

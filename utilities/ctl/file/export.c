@@ -168,6 +168,7 @@ add_native(struct statements *list, const struct pvrec_native_endpoint *native)
 
     smap_add_format(&s->settings, "vlan", "%"PRId64, native->vlan);
     put_optional(s, "description", native->description);
+    put_optional(s, "protocol", native->protocol);
     free(address);
 }
 

@@ -100,6 +100,20 @@ check_uplinks(const struct change *c, const struct pvrec_host *host,
 }
 
 static void
+check_natives(const struct change *c, bool is_new, struct sset *unknown)
+{
+    const struct pvrec_native_endpoint *row = NULL;
+
+    PVREC_NATIVE_ENDPOINT_FOR_EACH (row, c->ctx->idl) {
+        if (row->protocol && !strcmp(row->switch_, c->new->name)
+            && (is_new || pvctl_column_is_written(
+                    &row->header_, &pvrec_native_endpoint_col_protocol))) {
+            sset_add(unknown, "protocol=nvme");
+        }
+    }
+}
+
+static void
 check_host(struct change *c, const struct pvrec_host *host)
 {
     bool is_new = !sset_contains(&c->old->hosts, host->name);
@@ -110,6 +124,9 @@ check_host(struct change *c, const struct pvrec_host *host)
                      &unknown);
         check_states(host, is_new ? NULL : &c->old->ports, &c->new->ports,
                      &unknown);
+    }
+    if (lacks(host, HOST_FEATURE_GATEWAY)) {
+        check_natives(c, is_new, &unknown);
     }
     if (lacks(host, HOST_FEATURE_TRANSPORT)) {
         check_uplinks(c, host, is_new, &unknown);

@@ -40,6 +40,7 @@ snapshot_get_switch(struct snapshot *snapshot, const char *name)
         sset_init(&sw->uplink_hosts);
         smap_init(&sw->roce_mtus);
         shash_init(&sw->natives);
+        sset_init(&sw->arrays);
         shash_init(&sw->groups);
         shash_init(&sw->ports);
         shash_add(&snapshot->switches, name, sw);
@@ -196,6 +197,7 @@ read_holder(struct port_state *state, const struct pvrec_port_binding *b,
     state->realised = smap_get(&b->options, "defined");
     state->native_ids = !strcmp(b->ids, "native");
     state->has_tap = smap_get(&b->options, ROCE_TYPE);
+    state->is_gateway = smap_get(&b->options, "gateway-for");
     state->bound_vlan = (int) b->vlan;
     state->in_use = b->up && sset_contains(in_use, key);
     free(key);
@@ -334,6 +336,11 @@ read_switches(struct snapshot *snapshot, const struct ovsdb_idl *idl)
             &get_defining_switch(snapshot, native->switch_)->natives,
             snapshot_address((int) native->vlan, native->gid),
             xmemdup(&native->header_.uuid, sizeof(struct uuid)));
+        if (native->protocol) {
+            sset_add_and_free(
+                &get_defining_switch(snapshot, native->switch_)->arrays,
+                snapshot_address((int) native->vlan, native->gid));
+        }
     }
     PVREC_PORT_GROUP_FOR_EACH (group, idl) {
         struct port_state *state = add_state(
@@ -387,6 +394,7 @@ snapshot_uninit(struct snapshot *snapshot)
         sset_destroy(&sw->uplink_hosts);
         smap_destroy(&sw->roce_mtus);
         shash_destroy_free_data(&sw->natives);
+        sset_destroy(&sw->arrays);
         shash_destroy(&sw->groups);
         shash_destroy(&sw->ports);
     }

@@ -200,7 +200,7 @@ check_partners(struct change *c, const struct end *old, const struct end *new)
     SMAP_FOR_EACH (node, &old->bound->partners) {
         const struct port_state *port = shash_find_data(&c->old->ports,
                                                         node->key);
-        if (!port || !port->in_use) {
+        if (!port || !port->in_use || port->is_gateway) {
             continue;
         }
         n++;
@@ -245,17 +245,51 @@ loses_tap(const struct end *end)
 }
 
 static bool
+uses_gateway(const struct change *c, const struct port_state *port)
+{
+    const struct smap_node *node;
+
+    SMAP_FOR_EACH (node, &port->partners) {
+        const struct port_state *peer = shash_find_data(&c->old->ports,
+                                                        node->key);
+        if (peer && peer->is_gateway) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Does the native endpoint 'key' go, or change from the way that 'port' may
+ * take to it? */
+static bool
+loses_native(const struct change *c, const struct port_state *port,
+             const char *key)
+{
+    bool was_array = sset_contains(&c->old->arrays, key);
+    bool is_array = sset_contains(&c->new->arrays, key);
+
+    if (was_array && uses_gateway(c, port)) {
+        return !is_array;
+    }
+    return !shash_find(&c->new->natives, key)
+           ? port->native_ids || port->has_tap
+           : is_array && !was_array && port->has_tap
+             && sset_contains(&c->new->uplink_hosts, port->holder);
+}
+
+static bool
 loses_natives(const struct change *c, const struct end *new)
 {
     char *on_vlan = snapshot_address(new->bound->bound_vlan, "");
     const struct shash_node *node;
     bool loses = ((new->bound->has_tap && loses_tap(new))
-                  || (new->bound->native_ids && loses_hca(new))
+                  || ((new->bound->native_ids || uses_gateway(c, new->bound))
+                      && loses_hca(new))
                   || changes_option(new->bound, new->defined, "ids"));
 
     SHASH_FOR_EACH (node, &c->old->natives) {
         loses = loses || (!strcmp(strchr(node->name, ' '), on_vlan)
-                          && !shash_find(&c->new->natives, node->name));
+                          && loses_native(c, new->bound, node->name));
     }
     free(on_vlan);
     return loses;
@@ -266,7 +300,8 @@ check_reach(struct change *c, const struct port_state *port)
 {
     const struct end old = { port, port, c->old };
     const struct end new = { port, get_new(c, port), c->new };
-    bool has_natives = port->native_ids || port->has_tap;
+    bool has_natives = port->native_ids || port->has_tap
+                       || uses_gateway(c, port);
     bool knows_all = (check_partners(c, &old, &new) && !has_natives
                       && !c->before->partners_missing);
 
@@ -288,7 +323,7 @@ traffic_check(struct change *c)
         const struct port_state *old = node->data;
         const struct port_state *new = get_new(c, old);
 
-        if (old->in_use && !check_place(c, old, new)
+        if (old->in_use && !old->is_gateway && !check_place(c, old, new)
             && !check_addresses(c, old, new)) {
             check_reach(c, old);
         }

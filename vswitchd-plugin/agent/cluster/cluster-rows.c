@@ -235,6 +235,7 @@ sync_host(const struct rows *rows, const struct host_config *hc,
     smap_add(&features, "ports-in-use", "true");
     smap_add(&features, "turns", "true");
     smap_add(&features, HOST_FEATURE_TRANSPORT, "true");
+    smap_add(&features, HOST_FEATURE_GATEWAY, "true");
     witness_add_features(&features);
     realise_add_features(&features);
     roce_uplinks_add_features(&features);
@@ -346,6 +347,9 @@ fill_options(const struct port *port, struct smap *options)
     if (port_is_of_pod(port)) {
         smap_add_format(options, "pod", "%s/%s", policy->pod.namespace,
                         policy->pod.name);
+    }
+    if (port->gateway_for) {
+        smap_add(options, "gateway-for", port->gateway_for);
     }
     if (policy->is_protected) {
         smap_add(options, "protected", "true");

@@ -46,6 +46,7 @@ remote_natives_read(struct ovsdb_idl *idl)
         }
         struct path_native *native = &natives[n_natives++];
         native->bridge = xstrdup(row->switch_);
+        native->is_nvme = nullable_string_is_equal(row->protocol, "nvme");
         native->vlan = row->vlan;
         native->description = xstrdup(row->description);
         memcpy(native->gid, gid, sizeof native->gid);

@@ -137,6 +137,7 @@ remote_port_destroy(struct remote_port *port)
     free(port->reason);
     free(port->pinned_by);
     free(port->pod_namespace);
+    free(port->gateway_for);
     sset_destroy(&port->allowed_peers);
     free(port->gids);
     free(port);
@@ -420,6 +421,7 @@ add_port(const struct pvrec_port_binding *binding,
     sset_from_delimited_string(&port->allowed_peers, peers ? peers : "",
                                ",");
     port->pod_namespace = pod ? xmemdup0(pod, strcspn(pod, "/")) : NULL;
+    port->gateway_for = nullable_xstrdup(smap_get(options, "gateway-for"));
     port->namespace_id = lp ? lp->namespace_id : 0;
     port->roce_mtu = smap_get_uint(options, "roce", 0);
     port->has_mac = eth_addr_from_string(binding->mac, &port->mac);
@@ -440,6 +442,7 @@ add_port(const struct pvrec_port_binding *binding,
         .cluster_peers = logical_port_get_peers(lp),
         .group = lp ? lp->group : NULL,
         .pod_namespace = port->pod_namespace,
+        .gateway_for = port->gateway_for,
         .defined = smap_get(options, "defined"),
         .is_protected = smap_get_bool(options, "protected", false),
     };

@@ -37,6 +37,7 @@ struct remote_port {
     char *reason;               /* Why it is down. */
     char *pinned_by;
     char *pod_namespace;        /* NULL if it is no pod's port. */
+    char *gateway_for;
     uint64_t namespace_id;
     bool has_mac;               /* Did its host write a valid 'mac'? */
     struct eth_addr mac;

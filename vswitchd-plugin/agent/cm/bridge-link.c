@@ -7,19 +7,16 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <spawn.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/epoll.h>
 #include <sys/socket.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
+#include "agent/util/helper.h"
 #include "agent/util/programs.h"
 #include "base/fd-msg.h"
 #include "dirs.h"
-#include "fatal-signal.h"
-#include "socket-util.h"
 #include "util.h"
 
 /* A bridge that falls this many messages behind counts as gone. */
@@ -31,81 +28,8 @@ struct bridge_packet {
     struct bridge_msg msg;
 };
 
-/* Bridges that were told to end and have not been waited for. */
-static pid_t *children;
-static size_t n_children, allocated_children;
-
-/* Starting. */
-
-/* Returns a socket that is connected to a process of our user at 'path', or a
- * negative errno. */
-static int
-connect_to(const char *path)
-{
-    int fd = make_unix_socket(SOCK_SEQPACKET | SOCK_CLOEXEC, true, NULL, path);
-    struct ucred cred;
-    socklen_t size = sizeof cred;
-
-    if (fd >= 0 && (getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &cred, &size)
-                    || cred.uid != geteuid())) {
-        close(fd);
-        return -EPERM;
-    }
-    return fd;
-}
-
-/* Runs the bridge of 'port' with 'listen_fd'.  Returns 0 or a positive
- * errno. */
-static int
-spawn(struct bridge_link *link, const char *port, int listen_fd)
-{
-    char *program = programs_find("ovs-pvrdma-cm");
-    char *argv[] = { program, CONST_CAST(char *, port), NULL };
-    posix_spawn_file_actions_t actions;
-    posix_spawnattr_t attr;
-
-    posix_spawnattr_init(&attr);
-    posix_spawnattr_setflags(&attr, POSIX_SPAWN_SETSID);
-    posix_spawn_file_actions_init(&actions);
-    posix_spawn_file_actions_adddup2(&actions, listen_fd, BRIDGE_LISTEN_FD);
-    posix_spawn_file_actions_addopen(&actions, BRIDGE_FILE_FD, link->path,
-                                     O_PATH | O_NOFOLLOW, 0);
-    for (int fd = 0; fd <= STDERR_FILENO; fd++) {
-        posix_spawn_file_actions_addopen(&actions, fd, "/dev/null", O_RDWR, 0);
-    }
-
-    int error = posix_spawn(&link->pid, program, &actions, &attr, argv,
-                            environ);
-    posix_spawn_file_actions_destroy(&actions);
-    posix_spawnattr_destroy(&attr);
-    free(program);
-    return error;
-}
-
-/* Returns a socket that is connected to a new bridge, or a negative errno.
- * The connection waits in the backlog until the bridge has started. */
-static int
-start_bridge(struct bridge_link *link, const char *port)
-{
-    int listen_fd = make_unix_socket(SOCK_SEQPACKET | SOCK_CLOEXEC, true,
-                                     link->path, NULL);
-    if (listen_fd < 0) {
-        return listen_fd;
-    }
-    fatal_signal_remove_file_to_unlink(link->path);
-
-    int fd = listen(listen_fd, 4) ? -errno : connect_to(link->path);
-    int error = fd < 0 ? -fd : spawn(link, port, listen_fd);
-    close(listen_fd);
-    if (!error) {
-        return fd;
-    }
-    if (fd >= 0) {
-        close(fd);
-    }
-    unlink(link->path);
-    return -error;
-}
+BUILD_ASSERT_DECL(BRIDGE_LISTEN_FD == HELPER_LISTEN_FD);
+BUILD_ASSERT_DECL(BRIDGE_FILE_FD == HELPER_FILE_FD);
 
 /* Messages. */
 
@@ -206,9 +130,13 @@ bridge_link_open(struct bridge_link *link, const char *port, bool start,
         .path = xasprintf("%s/pvrdma-cm.%s.sock", ovs_rundir(), port),
     };
 
-    int fd = access(link->path, F_OK) ? -ENOENT : connect_to(link->path);
+    int fd = helper_connect(link->path);
     if (fd < 0 && start) {
-        fd = start_bridge(link, port);
+        char *argv[] = { programs_find("ovs-pvrdma-cm"),
+                         CONST_CAST(char *, port), NULL };
+
+        fd = helper_start(link->path, argv, -1, &link->pid);
+        free(argv[0]);
     }
 
     int error = fd < 0 ? -fd : events_add(&link->socket, fd, EPOLLIN,
@@ -239,22 +167,5 @@ bridge_link_close(struct bridge_link *link, bool end_bridge)
         drop_first(link);
     }
     free(link->path);
-    if (link->pid > 0) {
-        if (n_children >= allocated_children) {
-            children = x2nrealloc(children, &allocated_children,
-                                  sizeof *children);
-        }
-        children[n_children++] = link->pid;
-    }
-}
-
-/* Collects the bridges that have exited. */
-void
-bridge_link_reap(void)
-{
-    for (size_t i = n_children; i-- > 0;) {
-        if (waitpid(children[i], NULL, WNOHANG)) {
-            children[i] = children[--n_children];
-        }
-    }
+    helper_release(link->pid);
 }

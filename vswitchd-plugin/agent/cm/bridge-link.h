@@ -41,6 +41,5 @@ int bridge_link_open(struct bridge_link *, const char *port, bool start,
                      bridge_link_cb *);
 void bridge_link_close(struct bridge_link *, bool end_bridge);
 void bridge_link_send(struct bridge_link *, const struct bridge_msg *, int fd);
-void bridge_link_reap(void);
 
 #endif /* agent/cm/bridge-link.h */

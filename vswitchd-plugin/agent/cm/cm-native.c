@@ -19,6 +19,7 @@
 #include "agent/port/registry.h"
 #include "agent/port/session.h"
 #include "agent/uplink/uplinks.h"
+#include "agent/util/helper.h"
 #include "agent/util/history.h"
 #include "hash.h"
 #include "openvswitch/poll-loop.h"
@@ -736,7 +737,7 @@ cm_native_let_go(bool end_bridges)
 void
 cm_native_run(void)
 {
-    bridge_link_reap();
+    helper_reap();
     if (time_msec() >= recheck_at) {
         recheck_at = LLONG_MAX;
         cm_native_recheck();

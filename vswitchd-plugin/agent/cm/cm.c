@@ -12,8 +12,10 @@
 
 #include "agent/channel/far-held.h"
 #include "agent/cluster/logical-ports.h"
+#include "agent/cluster/remote-ports.h"
 #include "agent/cm/cm-native.h"
 #include "agent/cm/cm-private.h"
+#include "agent/gateway/gateways.h"
 #include "agent/path/path.h"
 #include "agent/peer/far-json.h"
 #include "agent/peer/peers.h"
@@ -54,6 +56,10 @@ static struct vlog_rate_limit rl = VLOG_RATE_LIMIT_INIT(5, 20);
 /* Packets that wait for a session to read them; with more it gets no
  * connection messages, so that others cannot make it lose its session. */
 #define MAX_UNREAD 1024
+
+/* In place of a host: a request waits for its gateway to start. */
+#define GATEWAY_HOST ""
+#define TCP_PORT_SPACE 0x106U
 
 /* A message to be sent again. */
 struct waiting {
@@ -470,6 +476,33 @@ give_back(struct cm_end *end, const struct port_msg_cm *msg, int error)
     session_send(end->session, &out, sizeof out, NULL, 0);
 }
 
+/* Tells 'end' to send the request 'msg' to its gateway.  Returns as route().
+ */
+static int
+redirect(struct cm_end *end, const struct port_msg_cm *msg, const char **hostp)
+{
+    struct port_msg_cm out = *msg;
+
+    if (!session_is_trusted_vm(end->session)
+        || !(msg->data[offsetof(struct cm_msg, flags)] & CM_MSG_FOLLOWS)
+        || msg->service >> 16 != TCP_PORT_SPACE) {
+        return EOPNOTSUPP;
+    }
+
+    const uint8_t *gid = gateways_ask(end->session->port);
+    if (!gid) {
+        *hostp = GATEWAY_HOST;
+        return EAGAIN;
+    }
+    port_msg_init(&out.hdr, PORT_MSG_CM, sizeof out, 0);
+    out.hdr.flags = PORT_CM_REDIRECT;
+    out.error = EREMCHG;
+    out.service = TCP_PORT_SPACE << 16 | GATEWAY_PORT;
+    memcpy(out.peer, gid, sizeof out.peer);
+    session_send(end->session, &out, sizeof out, NULL, 0);
+    return 0;
+}
+
 /* Sends 'msg', of 'end', on its way.  Returns 0; EAGAIN, with the name in
  * '*hostp', if a host is not reached yet; or another errno. */
 static int
@@ -481,12 +514,16 @@ route(struct cm_end *end, const struct port_msg_cm *msg, const char **hostp)
     path_decide(registry_get_view(), &port->path, msg->peer_gid, PORT_QP_RC,
                 &d);
     bool waits = d.dst && d.answer == PORT_ANSWER_WAITING;  /* For a host. */
-    if (d.held_path && !memcmp(msg->peer, nobody, sizeof nobody)) {
+    bool asks = !memcmp(msg->peer, nobody, sizeof nobody);
+    if (asks && port->gateway_for) {
+        return EACCES;
+    } else if (asks && d.by_gateway) {
+        return redirect(end, msg, hostp);
+    } else if (asks && d.held_path) {
         return unless_new(ENETDOWN);    /* A request for a new connection. */
     } else if (d.answer == PORT_ANSWER_WAITING && !d.dst && !d.native) {
         return ENOBUFS;                 /* A VM is moving. */
-    } else if (port_cm_is_native(msg->peer)
-               || (d.native && !memcmp(msg->peer, nobody, sizeof nobody))) {
+    } else if (port_cm_is_native(msg->peer) || (asks && d.native)) {
         return cm_native_send(end, msg, &d);
     } else if ((d.path == PORT_PATH_NONE && !waits) || !d.dst) {
         return d.error ? d.error : unless_new(EHOSTUNREACH);
@@ -654,8 +691,11 @@ cm_handle_far(const char *host, const struct json *params)
         return;
     }
     const struct port *port = far_held_find_port(bridge, from, msg.peer_gid);
-    int error = !port || !far_held_check(port, PORT_QP_RC, host, from,
-                                         msg.own_gid)
+    const struct remote_port *sender = remote_port_lookup(bridge, from);
+    bool gateway_asks = sender && sender->gateway_for
+                        && !memcmp(msg.peer, nobody, sizeof nobody);
+    int error = !port || gateway_asks
+                || !far_held_check(port, PORT_QP_RC, host, from, msg.own_gid)
                 ? unless_new(EHOSTUNREACH) : cm_deliver(port, &msg);
     if (error == ECONNREFUSED && memcmp(msg.peer, nobody, sizeof nobody)) {
         error = unless_new(error);
@@ -742,12 +782,13 @@ retry(const char *host)
         struct port_msg_cm msg = w->msg;
         struct cm_end *end = w->end;
         bool in_vain = w->host && !host;
+        bool for_gateway = nullable_string_is_equal(w->host, GATEWAY_HOST);
 
         msg.tries += !w->host;
         stop_waiting(w);
         if (in_vain) {
-            give_back(end, &msg,
-                      concerns_pod(end, &msg) ? ENOBUFS : EHOSTUNREACH);
+            give_back(end, &msg, for_gateway || concerns_pod(end, &msg)
+                                 ? ENOBUFS : EHOSTUNREACH);
         } else {
             send_message(end, &msg);
         }
@@ -767,6 +808,9 @@ cm_run(void)
     const struct waiting *w;
 
     cm_native_run();
+    if (gateways_run()) {
+        retry(GATEWAY_HOST);
+    }
     if (time_msec() >= due) {
         retry(NULL);
         due = LLONG_MAX;
@@ -780,6 +824,7 @@ void
 cm_wait(void)
 {
     cm_native_wait();
+    gateways_wait();
     if (due != LLONG_MAX) {
         poll_timer_wait_until(due);
     }

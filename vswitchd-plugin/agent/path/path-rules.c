@@ -12,6 +12,8 @@
 
 #include "base/text.h"
 #include "common/peer-list.h"
+#include "common/port-options.h"
+#include "common/value.h"
 #include "util.h"
 
 /* Least hardware versions: for a port at all, and for native endpoints. */
@@ -310,11 +312,36 @@ restricts_peers(const struct path_port *port)
     return port->allowed_peers || port->cluster_peers;
 }
 
+/* Another host can call any port of its own a gateway.  So that counts only
+ * for RC, where the VM must name the peer, and only for a link-local GID. */
+static bool
+serves(const struct path_query *q, const struct path_port *gateway,
+       const struct path_port *vm)
+{
+    return nullable_string_is_equal(gateway->gateway_for, vm->name)
+           && q->qp_type == PORT_QP_RC && gateway->n_gids == 1
+           && gateway->gids[0][0] == 0xfe;
+}
+
+/* The policy of a VM's port applies to the arrays behind its gateway. */
+static bool
+joins_gateway(const struct path_query *q)
+{
+    if (q->dst && (serves(q, q->src, q->dst) || serves(q, q->dst, q->src))) {
+        found(q, "one is the NVMe gateway of the other");
+        return true;
+    }
+    return false;
+}
+
 static bool
 rule_peer_allowed(struct path_query *q, struct path_decision *d)
 {
     const struct path_port *src = q->src, *dst = q->dst;
 
+    if (joins_gateway(q)) {
+        return false;
+    }
     if (dst && dst != src && src->is_protected && dst->is_protected) {
         d->dst = NULL;
         return refuse(q, d, PORT_ANSWER_REFUSED,
@@ -423,9 +450,11 @@ decide_native_hca(struct path_query *q, struct path_decision *d)
                       port_path_name(src->pin), src->pinned_by);
     } else if (!src->native_ids) {
         return refuse_native(q, d, EOPNOTSUPP,
-                      "native endpoints need physical ids (%sids=native)%s",
+                      "native endpoints need physical ids (%sids=native), "
+                      "with which "PORT_NATIVE_PRICE"%s",
                       set_command(src, true).text,
-                      src->vm_version ? ", or an uplink of type=roce" : "");
+                      src->for_vm || src->vm_version
+                      ? "; or protocol=nvme, or an uplink of type=roce" : "");
     } else if (!src->hca_trusted) {
         return refuse_native(q, d, EACCES,
                       "native endpoints are reached by an HCA, which %s may "
@@ -499,6 +528,58 @@ decide_native_roce(struct path_query *q, struct path_decision *d,
                   no_hca ? no_hca : "the port is not in native mode");
 }
 
+/* Returns why the VM of 'port' gets no NVMe gateway, or NULL. */
+static const char *
+why_no_gateway(const struct path_port *port)
+{
+    if (port->hca_off) {
+        return "it has hca=off; remove that";
+    }
+    if (port->pin && port->pin != PORT_PATH_HCA) {
+        return "its path is pinned; remove pvrdma-path";
+    }
+    for (size_t i = 0; port->host && i < port->host->n_uplinks; i++) {
+        if (!strcmp(port->host->uplinks[i].bridge, port->bridge)) {
+            return NULL;
+        }
+    }
+    return "its host has no HCA as uplink; add one (pvrdma-ctl uplink-add)";
+}
+
+/* No QP has a path to the array itself. */
+static bool
+decide_gateway(struct path_query *q, struct path_decision *d)
+{
+    struct path_source sources[PATH_MAX_SOURCES];
+    const struct path_port *src = q->src;
+    const char *why = why_no_gateway(src);
+    char text[INET6_ADDRSTRLEN];
+    struct in6_addr address;
+
+    if (why) {
+        return refuse_native(q, d, EOPNOTSUPP, "%s gets no NVMe gateway: %s",
+                             src->name, why);
+    }
+    if (!usable_uplink(src, &why)) {
+        return refuse_native(q, d, ENETDOWN, "the NVMe gateway of %s has no "
+                             "uplink that is up: %s", src->name, why);
+    }
+    if (!path_find_sources(q->view, src, q->gid, sources)) {
+        return refuse_native(q, d, EADDRNOTAVAIL, "the NVMe gateway of %s has "
+                             "no address of the array's family on VLAN %u: "
+                             "give the uplink's Ethernet device one there "
+                             "that is no port's (ip address add)", src->name,
+                             src->vlan);
+    }
+    memcpy(&address, sources[0].gid, sizeof address);
+    value_format_ip(&address, text);
+    d->by_gateway = q->qp_type == PORT_QP_RC;
+    return refuse_native(q, d, EOPNOTSUPP, "a gateway carries NVMe, by uplink "
+                         "%s from %s, only for a pvrdma-vm of the VMs' user "
+                         "and of 0.7.0 or later", sources[0].uplink->name,
+                         text);
+}
+
 /* A port in native mode falls back to roce unless the host has its address:
  * both would answer for that. */
 static bool
@@ -510,6 +591,9 @@ rule_native(struct path_query *q, struct path_decision *d)
     if (!q->native) {
         found(q, "%s is a port of the switch", q->dst->name);
         return false;
+    } else if (q->native->is_nvme && !src->native_ids && !is_of_pod(src)
+               && !(src->roce_uplink && why_no_gateway(src))) {
+        return decide_gateway(q, d);
     } else if (src->roce_uplink && !src->native_ids) {
         return decide_native_roce(q, d, NULL);
     }
@@ -637,6 +721,9 @@ rule_pinned(struct path_query *q, struct path_decision *d)
 
     if (!by->pin) {
         found(q, "no policy demands one");
+        return false;
+    }
+    if (joins_gateway(q)) {
         return false;
     }
     if (src->pin && dst->pin && src->pin != dst->pin) {

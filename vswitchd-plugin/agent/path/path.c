@@ -199,6 +199,68 @@ path_uplink_find_gid(const struct path_uplink *uplink,
     return NULL;
 }
 
+/* Returns how many leading bits 'source' has in common with 'array', up to the
+ * usual length of a subnet, or -1 if it cannot reach that address. */
+static int
+rate_source(const uint8_t source[16], const uint8_t array[16])
+{
+    enum hca_fabric fabric = hca_fabric_of(HCA_LINK_ETHERNET, array);
+    int n = 0, most = fabric == HCA_FABRIC_IPV4 ? 96 + 24 : 64;
+
+    while (n < most && !((source[n / 8] ^ array[n / 8]) & 0x80 >> n % 8)) {
+        n++;
+    }
+    return fabric == hca_fabric_of(HCA_LINK_ETHERNET, source)
+           && source[0] != 0xfe ? n : -1;
+}
+
+/* Inserts 'new' behind those of the 'n' 'sources' that suit 'array' as well.
+ * Returns their new number. */
+static size_t
+insert_source(struct path_source sources[PATH_MAX_SOURCES], size_t n,
+              struct path_source new, const uint8_t array[16])
+{
+    size_t i = 0;
+
+    while (i < n && rate_source(sources[i].gid, array)
+                    >= rate_source(new.gid, array)) {
+        i++;
+    }
+    if (i < PATH_MAX_SOURCES) {
+        n = MIN(n + 1, PATH_MAX_SOURCES);
+        memmove(&sources[i + 1], &sources[i], (n - i - 1) * sizeof *sources);
+        sources[i] = new;
+    }
+    return n;
+}
+
+/* Finds the uplinks' addresses on the VLAN of 'port' that are no port's, the
+ * nearest to 'array' first.  Returns their number. */
+size_t
+path_find_sources(const struct path_view *view, const struct path_port *port,
+                  const uint8_t array[16],
+                  struct path_source sources[PATH_MAX_SOURCES])
+{
+    size_t n = 0;
+
+    for (size_t i = 0; i < port->host->n_uplinks; i++) {
+        const struct path_uplink *u = &port->host->uplinks[i];
+        bool is_usable = u->up && !strcmp(u->bridge, port->bridge);
+
+        for (size_t j = 0; is_usable && j < u->n_gids; j++) {
+            const struct hca_gid *g = &u->gids[j];
+
+            if (g->v2 && g->vlan == port->vlan
+                && rate_source(g->raw, array) >= 0
+                && !path_view_has_port(view, g->raw)) {
+                n = insert_source(sources, n,
+                                  (struct path_source) { u, g->raw }, array);
+            }
+        }
+    }
+    return n;
+}
+
 /* Holds back the path that the rules chose in '*d'.  Fills 'step' unless it is
  * NULL. */
 static void

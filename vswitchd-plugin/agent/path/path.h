@@ -99,6 +99,10 @@ struct path_port {
     const char *pod_namespace;  /* Empty or NULL if it is no pod's port. */
     bool defined;               /* Created from a central definition? */
     bool is_protected;          /* Does not reach other protected ports. */
+    bool hca_off;               /* Has options:hca=off. */
+    bool for_vm;                /* Has or had a VM, or follows one. */
+    const char *gateway_for;    /* The port whose NVMe gateway it is, or NULL.
+                                 * It reaches that port whatever the policy. */
     const char *hold;           /* Why it makes no new connection, or NULL. */
 };
 
@@ -108,7 +112,16 @@ struct path_native {
     uint16_t vlan;
     uint8_t gid[16];
     const char *description;
+    bool is_nvme;               /* Has protocol=nvme. */
 };
+
+/* An address of this host from which a gateway can reach an array. */
+struct path_source {
+    const struct path_uplink *uplink;
+    const uint8_t *gid;
+};
+
+#define PATH_MAX_SOURCES 8
 
 /* State of the switch, as this host sees it. */
 struct path_view {
@@ -130,6 +143,8 @@ struct path_decision {
     bool by_uplinks;            /* Between ports: with PORT_PATH_HCA, and with
                                  * a PORT_PATH_TCP channel that the HCAs are to
                                  * carry as its transport. */
+    bool by_gateway;            /* With REFUSED: a VM's rdma_cm requests are
+                                 * redirected to its NVMe gateway. */
     bool pinned;                /* Policy demands it. */
     const char *rule;           /* Name of the rule that decided. */
     char reason[256];           /* A sentence for the operator, with remedy. */
@@ -169,6 +184,9 @@ const char *path_compare_fabrics(enum hca_fabric, enum hca_fabric);
 const struct hca_gid *path_uplink_find_gid(const struct path_uplink *,
                                            const struct path_port *,
                                            const uint8_t gid[16]);
+size_t path_find_sources(const struct path_view *, const struct path_port *,
+                         const uint8_t array[16],
+                         struct path_source[PATH_MAX_SOURCES]);
 
 void path_decide(const struct path_view *, const struct path_port *src,
                  const uint8_t dst_gid[16], enum port_qp_type,

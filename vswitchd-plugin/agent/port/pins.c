@@ -41,7 +41,7 @@ void
 pins_set_limit(struct port_pins *p, uint64_t max_bytes)
 {
     if (p->map) {
-        atomic_store(&p->map->limit, max_bytes + 1);
+        atomic_store(&p->map->limit, max_bytes - MIN(max_bytes, p->lent) + 1);
     }
 }
 

@@ -29,6 +29,7 @@ struct port_pins {
     unsigned long *used;        /* Bitmap of slots... */
     uint32_t n_used;            /* ...as many... */
     uint32_t n_slots;           /* ...and none from here on ever was. */
+    uint64_t lent;              /* Bytes that the port's gateway has. */
 };
 
 void pins_set_limit(struct port_pins *, uint64_t max_bytes);

@@ -130,6 +130,7 @@ port_destroy(struct port *port, bool remove_socket)
     free(port->socket_error);
     free(port->conflict);
     free(port->loss);
+    free(port->gateway_for);
     free(port->bridge);
     free(port->name);
     free(port);
@@ -472,6 +473,9 @@ port_update_state(struct port *port, const struct path_host *host)
         .pod_namespace = port->policy.pod.namespace,
         .defined = port->defined,
         .is_protected = port->policy.is_protected,
+        .hca_off = port->options.hca_off,
+        .for_vm = port->for_vm || logical_port_follows_vm(lp),
+        .gateway_for = port->gateway_for,
         .hold = last_policy_get_hold(port->bridge),
         .host = host,
     };

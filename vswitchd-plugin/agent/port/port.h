@@ -68,6 +68,8 @@ struct port_failures {
 struct port {
     struct hmap_node node;      /* In the registry, by name. */
     char *name;                 /* Immutable. */
+    char *gateway_for;          /* As in struct path_port.  Such a port has no
+                                 * Interface. */
 
     /* Configuration. */
     char *bridge;

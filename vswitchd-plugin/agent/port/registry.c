@@ -363,8 +363,12 @@ static void
 reconcile_directories(const struct shash *configs)
 {
     struct sset names = SSET_INITIALIZER(&names);
+    const struct port *port;
     struct shash_node *node;
 
+    HMAP_FOR_EACH (port, node, &ports) {
+        sset_add(&names, port->name);   /* Those of gateways. */
+    }
     SHASH_FOR_EACH (node, configs) {
         sset_add(&names, node->name);
     }
@@ -385,7 +389,7 @@ configure_ports(const struct shash *configs, struct sset *changed)
     /* All sessions first: they have to do with each other, and 'view' still
      * shows their ports. */
     HMAP_FOR_EACH (port, node, &ports) {
-        if (!shash_find(configs, port->name)) {
+        if (!port->gateway_for && !shash_find(configs, port->name)) {
             VLOG_INFO("%s: port removed", port->name);
             history_add("port %s removed", port->name);
             withdraw_port(port);
@@ -394,7 +398,7 @@ configure_ports(const struct shash *configs, struct sset *changed)
     }
     session_reap();
     HMAP_FOR_EACH_SAFE (port, node, &ports) {
-        if (!shash_find(configs, port->name)) {
+        if (!port->gateway_for && !shash_find(configs, port->name)) {
             remove_port(port, true);
         }
     }
@@ -553,6 +557,26 @@ registry_update(const struct shash *configs)
     }
     refresh(&changed);
     sset_destroy(&changed);
+}
+
+/* Adds the port of the NVMe gateway of the port 'vm'.  registry_refresh() or
+ * registry_update() must follow. */
+struct port *
+registry_add_gateway(const struct port_config *config, const char *vm)
+{
+    struct port *port = add_port(config->name);
+
+    port->gateway_for = xstrdup(vm);
+    port_configure(port, config, &host_key);
+    return port;
+}
+
+void
+registry_remove_gateway(struct port *port)
+{
+    withdraw_port(port);
+    remove_port(port, true);
+    registry_refresh();
 }
 
 /* Resumes ports that waited for time. */

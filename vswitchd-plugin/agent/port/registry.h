@@ -36,6 +36,8 @@ void registry_update(const struct shash *configs);
 void registry_refresh(void);
 void registry_refresh_soon(void);
 void registry_set_host_name(const char *name);
+struct port *registry_add_gateway(const struct port_config *, const char *vm);
+void registry_remove_gateway(struct port *);
 void registry_run(void);
 void registry_wait(void);
 

@@ -16,6 +16,7 @@
 #include "agent/port/port.h"
 #include "agent/port/registry.h"
 #include "agent/port/session.h"
+#include "agent/report/gateway-report.h"
 #include "agent/report/report-private.h"
 #include "agent/uplink/uplinks.h"
 #include "common/appctl.h"
@@ -92,6 +93,7 @@ run_health(struct unixctl_conn *conn, int argc OVS_UNUSED,
     struct json *pinning = json_object_create();
     struct json *copying = json_object_create();
     struct json *admitted = json_object_create();
+    struct json *arrays = json_object_create();
     struct json *defined = json_object_create();
     const struct port *port;
 
@@ -101,6 +103,9 @@ run_health(struct unixctl_conn *conn, int argc OVS_UNUSED,
         if (port->path.native_ids || port->n_vms) {
             json_object_put(admitted, port->name, json_boolean_create(
                 path_admits_natives(registry_get_view(), &port->path)));
+        }
+        if (port->path.for_vm && !port->path.native_ids) {
+            json_object_put(arrays, port->name, gateway_report_arrays(port));
         }
         if ((port->path.native_ids
              || (port->path.roce_uplink && !port->path.no_roce))
@@ -124,6 +129,7 @@ run_health(struct unixctl_conn *conn, int argc OVS_UNUSED,
     }
     json_object_put_string(json, "remote", cluster_get_remote());
     json_object_put_string(json, "instance", cluster_get_instance());
+    json_object_put(json, "arrays", arrays);
     json_object_put(json, "defined", defined);
     json_object_put(json, "hosts", hosts_to_json());
     json_object_put(json, "native", native);

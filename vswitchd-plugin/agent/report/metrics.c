@@ -23,6 +23,7 @@
 #include "agent/config/certificate.h"
 #include "agent/config/ovs-view.h"
 #include "agent/connect/wish.h"
+#include "agent/gateway/gateways.h"
 #include "agent/peer/data-paths.h"
 #include "agent/peer/peers.h"
 #include "agent/port/counters-page.h"
@@ -114,6 +115,10 @@
            "Streams to other hosts that got a successor.")                  \
     METRIC(ROCE, "port_roce_events_total",                                  \
            "Packets, faults and drops on path roce, by event.")             \
+    METRIC(GATEWAY_QUEUES, "port_gateway_queues",                           \
+           "NVMe queues of the port's gateway on this host.")               \
+    METRIC(GATEWAY_FAILURES, "port_gateway_failures_total",                 \
+           "Queues that the gateway has refused or lost, and its crashes.") \
     METRIC(UPLINK_UP, "uplink_up", "1 if the uplink is up.")                \
     METRIC(UPLINK_ACTIVE, "uplink_active",                                  \
            "1 if new channels use the uplink.")                             \
@@ -301,7 +306,7 @@ put_sessions(struct page *page, const struct port *port)
     put(page, M_QPS, n_qps);
     put(page, M_CQS, MIN(n_cqs, port->n_cqs));
     put(page, M_MRS, MIN(n_mrs, port->n_mrs));
-    put(page, M_PINNED, pinned);
+    put(page, M_PINNED, pinned + port->pins.lent);
     put(page, M_RELAYED_QPS, n_relayed);
     put(page, M_RETRANSMISSIONS, port->n_retransmissions);
     put(page, M_REPLACED, port->n_replaced);
@@ -342,6 +347,18 @@ put_roce_uplinks(struct page *page)
     }
 }
 
+/* A counter's rate misses its first sample, so each VM has these. */
+static void
+put_gateway(struct page *page, const struct port *port)
+{
+    const struct gateway *g = gateways_find(port);
+
+    if (port->path.for_vm) {
+        put(page, M_GATEWAY_QUEUES, g ? g->process.status->n_links : 0);
+        put(page, M_GATEWAY_FAILURES, g ? g->process.n_failures : 0);
+    }
+}
+
 static void
 put_port(struct page *page, struct port *port)
 {
@@ -362,6 +379,7 @@ put_port(struct page *page, struct port *port)
     put_rate_limit(page, &port->limit);
     put_sessions(page, port);
     put_vm_processes(page, port);
+    put_gateway(page, port);
     if (port->path.roce_uplink && port->for_vm) {
         put_roce(page, port);
     }

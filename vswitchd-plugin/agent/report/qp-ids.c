@@ -10,6 +10,7 @@
 #include "agent/channel/channel.h"
 #include "agent/channel/far-hca.h"
 #include "agent/connect/wish.h"
+#include "agent/gateway/gateways.h"
 #include "agent/port/registry.h"
 #include "agent/report/report-private.h"
 #include "agent/uplink/uplinks.h"
@@ -23,10 +24,39 @@
 
 #define MAX_QPN 0xffffff
 
+/* A gateway's link is listed for the VM's QP, or for the gateway's own once
+ * the VM is on another host. */
+static const struct gateway_link *
+find_link(const struct wish *w)
+{
+    const struct wish *at = w->peer ? w->peer : w;
+
+    return gateways_find_link(at->session->port, at->qpn);
+}
+
 static bool
 uses_adapter(const struct wish *w)
 {
-    return w->hca_qpn || (w->channel && w->channel->by_hca);
+    return w->hca_qpn || (w->channel && w->channel->by_hca) || find_link(w);
+}
+
+static void
+describe_link(struct qp_ids *ids, const struct gateway_link *link)
+{
+    ids->peer_port = NULL;
+    ids->is_carried = false;
+    ids->hca_qpns[0] = link->hca_qpn;
+    ids->n_hca_qpns = 1;
+    ids->peer_hca_qpn = link->array_qpn;
+    for (size_t i = 0; i < uplinks_count(); i++) {
+        const struct uplink *u = uplinks_get(i);
+
+        for (size_t j = 0; j < u->state.n_gids; j++) {
+            if (!memcmp(u->state.gids[j].raw, link->route.source, 16)) {
+                ids->device = u->options.device;
+            }
+        }
+    }
 }
 
 static const char *
@@ -43,6 +73,7 @@ get_device(const struct wish *w)
 static void
 describe(struct qp_ids *ids, const struct wish *w)
 {
+    const struct gateway_link *link = find_link(w);
     struct in6_addr gid;
 
     *ids = (struct qp_ids) {
@@ -52,9 +83,11 @@ describe(struct qp_ids *ids, const struct wish *w)
         .hca_qpns = { w->hca_qpn }, .n_hca_qpns = w->hca_qpn != 0,
         .peer_hca_qpn = w->peer_hca_qpn,
     };
-    memcpy(&gid, w->peer_gid, sizeof gid);
+    memcpy(&gid, link ? link->route.array : w->peer_gid, sizeof gid);
     value_format_ip(&gid, ids->peer_address);
-    if (ids->is_carried) {
+    if (link) {
+        describe_link(ids, link);
+    } else if (ids->is_carried) {
         ids->n_hca_qpns = far_transport_get_qpns(w->channel, ids->hca_qpns,
                                                  &ids->peer_hca_qpn);
     }

@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "agent/port/refusals.h"
+#include "agent/report/gateway-report.h"
 #include "agent/report/memory-report.h"
 #include "agent/report/roce-report.h"
 #include "common/ovs-compat.h"
@@ -318,6 +319,7 @@ report_format_show(const struct json *json, struct ds *ds)
         format_port(port, ds);
         format_calls(port, ds);
         roce_report_format(ds, port);
+        gateway_report_format(ds, port);
         FOR_EACH_ELEMENT (session, get(port, "sessions")) {
             ds_put_format(ds, "  session %"PRId64" pid %"PRId64" %s  qps %"
                           PRId64" mrs %"PRId64"\n",

@@ -36,6 +36,7 @@
 #include "agent/port/session.h"
 #include "agent/port/vm-session.h"
 #include "agent/report/blocked-lanes.h"
+#include "agent/report/gateway-report.h"
 #include "agent/report/roce-report.h"
 #include "agent/report/translations.h"
 #include "agent/ud/companion.h"
@@ -488,6 +489,7 @@ report_show(const struct port *only)
 
             report_put_calls(json, sorted[i]);
             roce_report_put(json, sorted[i]);
+            gateway_report_put(json, sorted[i]);
             if (only && port_is_of_pod(only)) {
                 json_object_put(json, "published", json_boolean_create(
                     cluster_has_port(only->bridge, only->name)));

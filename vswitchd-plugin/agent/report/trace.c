@@ -345,7 +345,8 @@ format_text(const struct trace *t)
         free(text);
     }
     ds_put_format(&ds, "\nverdict: %s (%s)\n",
-                  d->path == PORT_PATH_NONE ? "no path"
+                  d->by_gateway ? "gateway"
+                  : d->path == PORT_PATH_NONE ? "no path"
                   : is_relayed(t) ? "tcp (relayed)"
                   : port_path_name(get_verdict(t)), d->rule);
     put_direct(t, &ds);
@@ -353,7 +354,7 @@ format_text(const struct trace *t)
     if (vm_problem(t)) {
         escape_format(&ds, "but the VM reports: %s\n", vm_problem(t));
     }
-    if (d->path == PORT_PATH_NONE) {
+    if (d->path == PORT_PATH_NONE && !d->by_gateway) {
         escape_format(&ds, "because: %s\n", d->reason);
         ds_put_format(&ds, "the guest is told: %s\n", d->guest_reason);
     }
@@ -382,7 +383,8 @@ format_json(const struct trace *t)
     json_object_put_string(top, "gid", t->gid_string);
     json_object_put_string(top, "qp_type", qp_type_name(t->qp_type));
     json_object_put(top, "steps", steps);
-    json_object_put_string(top, "path", port_path_name(get_verdict(t)));
+    json_object_put_string(top, "path", d->by_gateway ? "gateway"
+                                        : port_path_name(get_verdict(t)));
     if (get_proof(t)) {
         json_object_put(top, "uplinks", json_string_create_nocopy(
             uplink_proof_describe(get_proof(t))));
@@ -404,7 +406,7 @@ format_json(const struct trace *t)
     if (vm_problem(t)) {
         json_object_put_string(top, "vm_problem", vm_problem(t));
     }
-    if (d->path == PORT_PATH_NONE) {
+    if (d->path == PORT_PATH_NONE && !d->by_gateway) {
         json_object_put_string(top, "guest_reason", d->guest_reason);
     }
     char *s = json_to_string(top, JSSF_SORT);

@@ -14,9 +14,18 @@
 #include "util.h"
 #include "wire/port-msg-vm.h"
 
+static void
+make_up_mac(const uint8_t gid[16], uint8_t mac[6])
+{
+    mac[0] = 0x02;              /* Locally administered. */
+    mac[1] = 0;
+    memcpy(&mac[2], &gid[12], 4);
+}
+
 /* Returns true, and stores the MAC, if 'gid' belongs to a port other than
  * 'port' that is up, on the same switch and VLAN, and an allowed peer.  The
- * answer does not depend on whether a path leads there at the moment. */
+ * answer does not depend on whether a path leads there at the moment.  An
+ * array behind the port's gateway counts too. */
 bool
 neighbour_lookup(const struct port *port, const uint8_t gid[16],
                  uint8_t mac[6])
@@ -24,6 +33,10 @@ neighbour_lookup(const struct port *port, const uint8_t gid[16],
     struct path_decision d;
 
     path_decide(registry_get_view(), &port->path, gid, PORT_QP_RC, &d);
+    if (d.by_gateway) {
+        make_up_mac(gid, mac);
+        return true;
+    }
     if (!d.dst || !d.dst->up || d.held_path || d.dst == &port->path) {
         return false;
     }
@@ -55,9 +68,7 @@ lookup_native(const struct session *s, const uint8_t gid[16], uint8_t mac[6])
     }
     if (d.native && (d.path != PORT_PATH_NONE
                      || (d.error && !port->path.roce_uplink))) {
-        mac[0] = 0x02;          /* Locally administered. */
-        mac[1] = 0;
-        memcpy(&mac[2], &gid[12], 4);
+        make_up_mac(gid, mac);
         return true;
     }
     if ((port->path.native_ids || port->path.roce_uplink) && !d.dst) {

@@ -12,11 +12,11 @@
 
 #include "util.h"
 
-/* Returns the path of the program 'name', malloc()ed.  It is beside the agent
- * in a build tree, and otherwise in pkglibexecdir, under the same DESTDIR as
- * the agent. */
-char *
-programs_find(const char *name)
+/* Returns the path of the program 'name', malloc()ed.  In a build tree it is
+ * in 'built', as seen from the agent.  Otherwise it is in 'installed', under
+ * the same DESTDIR as the agent. */
+static char *
+find(const char *name, const char *built, const char *installed)
 {
     const size_t sbin_len = strlen(PVRDMA_SBINDIR);
     char self[PATH_MAX] = "";
@@ -28,7 +28,7 @@ programs_find(const char *name)
         size_t dir_len = slash - self;
 
         *slash = '\0';
-        char *beside = xasprintf("%s/%s", self, name);
+        char *beside = xasprintf("%s/%s%s", self, built, name);
         if (!access(beside, X_OK)) {
             return beside;
         }
@@ -37,6 +37,18 @@ programs_find(const char *name)
             root_len = dir_len - sbin_len;
         }
     }
-    return xasprintf("%.*s" PVRDMA_PKGLIBEXECDIR "/%s", (int) root_len, self,
-                     name);
+    return xasprintf("%.*s%s/%s", (int) root_len, self, installed, name);
+}
+
+/* For a program of pkglibexecdir. */
+char *
+programs_find(const char *name)
+{
+    return find(name, "", PVRDMA_PKGLIBEXECDIR);
+}
+
+char *
+programs_find_utility(const char *name)
+{
+    return find(name, "../utilities/", PVRDMA_BINDIR);
 }

@@ -7,5 +7,6 @@
 /* Where the programs are that the agent starts. */
 
 char *programs_find(const char *name);
+char *programs_find_utility(const char *name);
 
 #endif /* agent/util/programs.h */

@@ -5,6 +5,7 @@
 
 #include <string.h>
 
+#include "frontend/vm/net/cm-proxy-private.h"
 #include "verbs/mr-fast.h"
 #include "verbs/mr.h"
 
@@ -174,6 +175,11 @@ state_version_of(const struct vm_device *dev)
 {
     bool rounded = true;
 
+    CM_TABLE_FOR_EACH (cm, &dev->gsi.proxy->table) {
+        if (conn_cast(cm)->is_redirected) {
+            return STATE_VERSION_REDIRECTS;
+        }
+    }
     VM_TABLE_FOR_EACH (const struct vm_srq, srq, &dev->srqs) {
         rounded &= is_rounded(srq->max_sge);
     }

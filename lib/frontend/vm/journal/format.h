@@ -36,7 +36,8 @@ enum state_version {
     STATE_VERSION_FIRST = 1,    /* SGE counts are powers of two. */
     STATE_VERSION_ANY_SGE,      /* They need not be.  A loader of version 1
                                  * would round them up, and misread rings. */
-    STATE_VERSION_LAST = STATE_VERSION_ANY_SGE
+    STATE_VERSION_REDIRECTS,    /* It has a struct state_redirected. */
+    STATE_VERSION_LAST = STATE_VERSION_REDIRECTS
 };
 
 struct state_header {
@@ -168,6 +169,12 @@ struct state_connection {
     struct cm_mad mad;
 };
 
+/* The longer STATE_CONNECTION of a connection to a gateway. */
+struct state_redirected {
+    struct state_connection up;
+    uint8_t target[16];
+};
+
 /* What QEMU asks or says only once, but for descriptors and memory. */
 struct state_client {
     uint64_t proven_dev, proven_ino;    /* As in struct guest_memory. */
@@ -279,6 +286,7 @@ STORED_AT(state_live_qp, broken, 8);
 STORED_AT(state_live_qp, qkey, 12);
 STORED_AT(state_live_qp, ah, 16);
 
+STORED(sizeof(struct state_redirected) == 1088);
 STORED(sizeof(struct state_connection) == 1072);
 STORED_AT(state_connection, number, 8);
 STORED_AT(state_connection, request_key, 12);

@@ -21,6 +21,9 @@ struct conn {
     unsigned int n_silent;      /* Ticks without a MAD in this state. */
     bool owes_drep;             /* Closed, but the guest has yet to answer. */
 
+    bool is_redirected;         /* 'cm.peer_gid' is a gateway's. */
+    uint8_t target[16];         /* If so, the peer's GID for the guest. */
+
     /* Each is 0 until the guest has named it. */
     uint32_t guest_id;          /* Communication ID. */
     uint32_t guest_qpn;         /* QP number. */

@@ -77,6 +77,21 @@ conn_guid(const struct conn *conn)
     return UINT64_C(0x02) << 56 | conn->cm.number;
 }
 
+/* Returns the GID under which the guest knows the peer of 'conn'. */
+static const uint8_t *
+conn_gid(const struct conn *conn)
+{
+    return conn->is_redirected ? conn->target : conn->cm.peer_gid;
+}
+
+static bool
+conn_joins(const struct conn *conn, const uint8_t own_gid[16],
+           const uint8_t peer_gid[16])
+{
+    return !memcmp(conn->cm.own_gid, own_gid, 16)
+           && !memcmp(conn_gid(conn), peer_gid, 16);
+}
+
 /* Messages to the guest, and rejections. */
 
 static void
@@ -106,14 +121,14 @@ tell_guest(const struct conn *conn, enum cm_mad_kind kind)
     struct cm_mad mad = conn_mad(conn, kind);
 
     send_mad(proxy_cast(conn->cm.table), &mad, conn->cm.own_gid,
-             conn->cm.peer_gid);
+             conn_gid(conn));
 }
 
 static void
 repeat_to_guest(const struct conn *conn)
 {
     send_mad(proxy_cast(conn->cm.table), &conn->mad, conn->cm.own_gid,
-             conn->cm.peer_gid);
+             conn_gid(conn));
 }
 
 /* Answers 'mad' without a connection: a DREQ with a DREP, and a request or a
@@ -344,13 +359,14 @@ find_by_mad(const struct cm_proxy *proxy, const struct cm_mad *mad,
         struct cm_conn *cm = cm_table_find(&proxy->table, mad->remote_id);
 
         return cm && cm->datagram == datagram
-               && cm_conn_joins(cm, own_gid, peer_gid) ? conn_cast(cm) : NULL;
+               && conn_joins(conn_cast(cm), own_gid, peer_gid)
+               ? conn_cast(cm) : NULL;
     }
 
     struct cm_conn *cm = cm_table_first_request(&proxy->table, mad->local_id);
     while (cm && (!cm->active || cm->request_key != mad->local_id
                   || cm->datagram != datagram
-                  || !cm_conn_joins(cm, own_gid, peer_gid))) {
+                  || !conn_joins(conn_cast(cm), own_gid, peer_gid))) {
         cm = cm->next[CM_BY_REQUEST];
     }
     return conn_cast(cm);
@@ -384,6 +400,7 @@ handle_guest_request(struct cm_proxy *proxy, const struct cm_mad *mad,
     memcpy(conn->cm.peer_gid, peer_gid, sizeof conn->cm.peer_gid);
 
     struct cm_msg req = translate_to_peer(proxy, conn, mad);
+    req.flags |= CM_MSG_FOLLOWS;
     cm_conn_request(&proxy->table, &conn->cm, &req);
 }
 
@@ -424,7 +441,7 @@ handle_guest_rep(const struct cm_proxy *proxy, struct conn *conn,
         return;
     } else if ((cm->state == CM_CLOSED && !conn->owes_drep) || cm->active
                || conn->guest_id != mad->local_id) {
-        answer_guest(proxy, mad, cm->own_gid, cm->peer_gid, CM_REJ_CONSUMER);
+        answer_guest(proxy, mad, cm->own_gid, conn_gid(conn), CM_REJ_CONSUMER);
     } else if (cm->state == CM_ESTABLISHED) {
         tell_guest(conn, CM_MAD_RTU);
     }
@@ -441,7 +458,7 @@ handle_guest_dreq(const struct cm_proxy *proxy, struct conn *conn,
         conn->mad.tid = mad->tid;
         cm_conn_disconnect(cm);
     } else if (cm->state != CM_DREQ_SENT) {
-        answer_guest(proxy, mad, cm->own_gid, cm->peer_gid, 0);
+        answer_guest(proxy, mad, cm->own_gid, conn_gid(conn), 0);
     }
 }
 
@@ -495,6 +512,20 @@ cm_proxy_from_guest(struct cm_proxy *proxy,
         answer_guest(proxy, &mad, own_gid, peer_gid, CM_REJ_CONSUMER);
     }
     return true;
+}
+
+/* Returns true if such a MAD belongs to a redirected connection.  On a VM's
+ * next host, other MADs for that peer may take path roce. */
+bool
+cm_proxy_is_redirected(const struct cm_proxy *proxy,
+                       const uint8_t raw[CM_PROXY_MAD_SIZE],
+                       const uint8_t own_gid[16], const uint8_t peer_gid[16])
+{
+    struct cm_mad mad;
+    const struct conn *conn = !cm_mad_decode(raw, &mad) ? NULL
+                              : find_by_mad(proxy, &mad, own_gid, peer_gid);
+
+    return conn && conn->is_redirected;
 }
 
 /* Peers. */
@@ -608,11 +639,42 @@ handle_peer_event(struct cm_conn *cm, const struct cm_event *event)
     }
 }
 
+/* Sends the request that the agent has returned in 'in' to a gateway. */
+static void
+follow_redirect(struct cm_proxy *proxy, const struct port_msg_cm *in)
+{
+    struct cm_msg req;
+
+    memcpy(&req, in->data, sizeof req);
+
+    struct cm_conn *cm = cm_table_find(&proxy->table, ntohl(req.from));
+    struct conn *conn = conn_cast(cm);
+    if (!cm || cm->state != CM_REQ_SENT || cm->peer_number
+        || conn->is_redirected) {
+        return;
+    }
+
+    struct cm_msg_target target = { .service = htonl(cm->service) };
+    memcpy(target.gid, cm->peer_gid, sizeof target.gid);
+    memcpy(&cm->sent.private_data[CM_MSG_TARGET_OFS], &target, sizeof target);
+    cm->sent.private_size = CM_MSG_TARGET_OFS + sizeof target;
+    cm->sent.flags |= CM_MSG_REDIRECTED;
+    conn->is_redirected = true;
+    memcpy(conn->target, target.gid, sizeof conn->target);
+    memcpy(cm->peer_gid, in->peer, sizeof cm->peer_gid);
+    cm->service = in->service;
+    cm_conn_resume(cm);
+}
+
 /* Handles 'in', which the agent has delivered or returned. */
 void
 cm_proxy_from_peer(struct cm_proxy *proxy, const struct port_msg_cm *in)
 {
-    cm_table_receive(&proxy->table, in);
+    if (in->hdr.flags & PORT_CM_REDIRECT) {
+        follow_redirect(proxy, in);
+    } else {
+        cm_table_receive(&proxy->table, in);
+    }
 }
 
 /* Time. */
@@ -680,12 +742,13 @@ cm_proxy_correct_rtr(const struct cm_proxy *proxy, uint32_t qpn,
         /* A passive guest may go to RTR before its REP names the QP. */
         if ((named || cm->state == CM_REQ_RECEIVED) && !cm->datagram
             && ntohl(cm->heard.qpn) == dest_qpn
-            && !memcmp(cm->peer_gid, peer_gid, 16)) {
+            && !memcmp(conn_gid(conn), peer_gid, 16)) {
             newest = conn;
         }
     }
     if (newest) {
         rtr->rq_psn = ntohl(newest->cm.heard.psn);
+        rtr->gateway = newest->is_redirected ? newest->cm.peer_gid : NULL;
         if (port_cm_is_native(newest->cm.peer)) {
             rtr->path_mtu = peer_mtu(newest);
         }

@@ -20,6 +20,9 @@
  * has put PSNs and a path MTU of its own on the wire, and the guest's QP gets
  * all three.
  *
+ * Gateways: the agent may redirect a request to a port that stands in for the
+ * peer.  The guest goes on naming the peer, and its QP gets that port's GID.
+ *
  * Place: gsi.c owns the proxy and moves its messages.  The proxy does no I/O.
  *
  * Thread-safety: none; the device's thread calls everything.
@@ -60,6 +63,7 @@ struct cm_proxy_ops {
 struct cm_proxy_rtr {
     uint32_t rq_psn;
     uint8_t path_mtu;           /* As enum ibv_mtu. */
+    const uint8_t *gateway;     /* Replaces the peer's GID; or NULL. */
 };
 
 struct cm_proxy *cm_proxy_create(const struct cm_proxy_ops *, void *aux);
@@ -69,6 +73,10 @@ bool cm_proxy_from_guest(struct cm_proxy *,
                          const uint8_t raw[CM_PROXY_MAD_SIZE],
                          const uint8_t own_gid[16],
                          const uint8_t peer_gid[16]);
+bool cm_proxy_is_redirected(const struct cm_proxy *,
+                            const uint8_t raw[CM_PROXY_MAD_SIZE],
+                            const uint8_t own_gid[16],
+                            const uint8_t peer_gid[16]);
 void cm_proxy_from_peer(struct cm_proxy *, const struct port_msg_cm *);
 bool cm_proxy_again(struct cm_proxy *, bool new_agent);
 void cm_proxy_reset(struct cm_proxy *);

@@ -68,7 +68,10 @@ send_mad(struct vm_qp *qp, const struct swqe *wqe)
     if (own_gid && wqe->to.qpn != VM_GSI) {
         vm_explain_malformed(qp, "a MAD goes to QP 1, and not to QP %#"PRIx32,
                              wqe->to.qpn);
-    } else if (own_gid && !vm_roce_send_mad(dev, wqe, own_gid, mad)
+    } else if (own_gid
+               && (cm_proxy_is_redirected(dev->gsi.proxy, mad, own_gid,
+                                          wqe->to.dgid)
+                   || !vm_roce_send_mad(dev, wqe, own_gid, mad))
                && !cm_proxy_from_guest(dev->gsi.proxy, mad, own_gid,
                                        wqe->to.dgid)) {
         vm_explain_malformed(qp, "the device carries no MAD of class %u with "

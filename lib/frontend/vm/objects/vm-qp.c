@@ -464,12 +464,15 @@ decode_attr(struct vm_qp *qp, const struct abi_qp_attr *guest, uint32_t mask)
     memcpy(attr.dgid, guest->ah.dgid, sizeof attr.dgid);
     memcpy(attr.dmac, guest->ah.dmac, sizeof attr.dmac);
     if (mask & QP_RQ_PSN) {
-        struct cm_proxy_rtr rtr = { attr.rq_psn, attr.path_mtu };
+        struct cm_proxy_rtr rtr = { attr.rq_psn, attr.path_mtu, NULL };
 
         cm_proxy_correct_rtr(qp->up.dev->gsi.proxy, qp->core->qpn, attr.dgid,
                              attr.dest_qpn, &rtr);
         attr.rq_psn = rtr.rq_psn;
         attr.path_mtu = rtr.path_mtu;
+        if (rtr.gateway) {
+            memcpy(attr.dgid, rtr.gateway, sizeof attr.dgid);
+        }
     }
     return attr;
 }

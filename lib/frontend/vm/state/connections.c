@@ -37,10 +37,15 @@ state_put_connections(struct record_writer *w, const struct cm_proxy *proxy)
     uint64_t age = 0;
 
     CM_TABLE_FOR_EACH (cm, &proxy->table) {
-        struct state_connection *saved = record_add(w, STATE_CONNECTION, age++,
-                                                    sizeof *saved);
+        const struct conn *conn = conn_cast(cm);
+        struct state_redirected all;
+        size_t size = conn->is_redirected ? sizeof all : sizeof all.up;
+        void *saved = record_add(w, STATE_CONNECTION, age++, size);
+
         if (saved) {
-            describe(conn_cast(cm), saved);
+            describe(conn, &all.up);
+            memcpy(all.target, conn->target, sizeof all.target);
+            memcpy(saved, &all, size);
         }
     }
 }
@@ -80,6 +85,12 @@ state_load_connection(struct cm_proxy *proxy,
     memcpy(conn->cm.own_gid, saved->own_gid, sizeof saved->own_gid);
     memcpy(conn->cm.peer_gid, saved->peer_gid, sizeof saved->peer_gid);
     memcpy(conn->cm.peer, saved->peer, sizeof saved->peer);
+
+    const struct state_redirected *all = record_payload(record, sizeof *all);
+    if (all) {
+        conn->is_redirected = true;
+        memcpy(conn->target, all->target, sizeof all->target);
+    }
     list_init(&conn->pending_node);
     if (!conn->cm.active) {
         list_push_back(&proxy->pending, &conn->pending_node);

@@ -1,0 +1,310 @@
+# SPDX-License-Identifier: Apache-2.0
+# Copyright (c) 2026 The ovs-pvrdma authors.
+"""NVMe gateways, with vm-nvme as the guest and nvme-array as the array.
+
+usage: vm-gateway.py TEST...
+"""
+import contextlib
+import importlib
+import json
+import os
+import re
+import signal
+import subprocess
+import sys
+import time
+from pathlib import Path
+
+sys.dont_write_bytecode = True
+sys.path.append(str(Path(__file__).resolve().parents[3] / 'utilities'))
+import id_tables  # noqa: E402
+from commands import appctl, ctl, on, stopped, wait_for  # noqa: E402
+from ctl import refused, warned  # noqa: E402
+from far import ended, pid_of, restart, run_tests, stop  # noqa: E402
+from machines import fabric  # noqa: E402
+from played_vm import IO  # noqa: E402
+
+migration = importlib.import_module('vm-migration')
+ARRAY, SECOND = fabric.ARRAYS
+CONNECT = 'connect to=' + ARRAY
+DISK = Path('array.disk')
+WHOLE_DISK = 'n=4 size=131072'
+CONSUMER_REJECT, BAD_FORMAT, BAD_QUEUE_SIZE, NO_RESOURCES = 28, 2, 4, 6
+
+
+class Array:
+    def __init__(self, there):
+        self.there, self.process = there, None
+
+    def start(self, *disk):
+        self.kill()
+        self.process = subprocess.Popen(
+            [*self.there, 'pvrdma-run', '--port=array',
+             os.environ['PVRDMA_PROGDIR'] + '/nvme-array', '0.0.0.0', *disk],
+            stdout=subprocess.PIPE)
+        assert self.process.stdout.readline() == b'listening\n'
+
+    def kill(self):
+        if self.process:
+            self.process.kill()
+            self.process.wait()
+
+
+class Guest(migration.Traveller):
+    def __init__(self, *options):
+        super().__init__('initiator', 'h1', 'h2', *options)
+
+    def gateways(self, host=None):
+        return migration.state(host or self.host(), self.port).get('gateways',
+                                                                   [])
+
+    def gateway_pid(self, host='h1'):
+        name = self.gateways(host)[0]['name']
+        return migration.state(host, name)['sessions'][0]['pid']
+
+    def trace(self, address=ARRAY):
+        return appctl('pvrdma/trace', self.port, address, host=self.host())
+
+    def doctor(self):
+        return on(self.host(), 'pvrdma-ctl', 'doctor', self.port, check=False)
+
+    def metric(self, name):
+        return float(re.search(
+            rf'^pvrdma_port_{name}{{.*port="{self.port}"}} (.*)',
+            appctl('pvrdma/metrics'), re.M)[1])
+
+    def configure(self, settings):
+        ctl(f'--wait=hosts port-set dvs0 {self.port} {settings}')
+
+    def wait_failure(self, text):
+        wait_for(text, lambda: text in self.gateways()[0].get('failure', ''))
+
+    def start_io(self):
+        self.run(f'io op=write {WHOLE_DISK}')
+        self.run(f'start n=0 {IO}')
+        self.wait_for_io()
+
+    def end_io(self):
+        self.wait_for_io()
+        self.run('stop')
+        assert self.disk() == DISK.read_bytes()
+
+    def want_cut(self):
+        answer = self.attempt('wait')
+        assert answer['error'] in ('disconnected', 'completion'), answer
+        assert not answer['bad']
+
+    def reconnect(self):
+        """One attempt does, and all acknowledged writes are there."""
+        self.run(CONNECT)
+        self.run(f'io op=read {WHOLE_DISK}', checked=1024)
+
+
+def test_settings():
+    add = 'native-add dvs0 192.0.2.60'
+    refused(add + ' protocol=nfs', 'only NVMe')
+    refused(add + ' protocol=nvme protocol=any', 'twice')
+    warned(add + ' NVMe', 'needs protocol=nvme')
+    for word in 'Protocol=NVMe', 'proto=nvme-of', 'protocol=any':
+        warned(f'--may-exist {add} {word}')
+        line, = re.findall('native.*192.0.2.60.*', ctl('export'))
+        assert ('protocol=nvme' in line) == ('any' not in word), line
+    warned(add + ' protocol=nvme 7 "the array"')
+    assert re.search('7 +::ffff:192.0.2.60 +the array +nvme',
+                     ctl('native-list').replace('"', ''))
+
+    text = ctl('export')
+    ctl('apply -', data=text.replace(' protocol=nvme', ''))
+    assert 'protocol' not in ctl('native-list')
+    refused('apply -', 'only NVMe', data=text.replace('=nvme', '=iser'))
+    ctl('apply -', data=text.replace('=nvme', '=NVMe'))
+    assert ctl('export') == text
+    ctl('native-del dvs0 192.0.2.60 -- native-del dvs0 192.0.2.60 7')
+
+
+def test_data():
+    with Guest() as guest:
+        definitions = ctl('export')
+        assert 'verdict: gateway' in guest.trace() and not guest.gateways()
+        guest.run(CONNECT)
+        guest.run(f'io op=write {WHOLE_DISK}')
+        for words in ('size=4096 skew=1024', 'size=131072 skew=512',
+                      'size=8192 invalidate=local', 'size=512 depth=8'):
+            guest.run('io op=mix n=64 ' + words, done=64)
+        assert guest.disk() == DISK.read_bytes()
+
+        assert f'queue 1 to {ARRAY} port 4420 from {fabric.SOURCE}\n' \
+            in appctl('pvrdma/show', guest.port)
+        assert f'may reach the array {ARRAY}' in guest.doctor()
+        assert guest.metric('gateway_queues') == 2
+        assert guest.metric('pinned_bytes') > 2 << 20
+        assert ctl('export') == definitions
+        ids = wait_for('the ids', lambda: id_tables.read(
+            lambda line: on('h1', *line.split()), guest.port))
+        assert {(qp['hca_qpn'], qp['peer_hca_qpn'], qp['peer']) for qp in ids
+                } == {(qp['qpn'], qp['peer_qpn'], ARRAY) for qp in json.loads(
+                    on('', *array.there, 'ovs-appctl', 'pvrdma/qps', 'adapter',
+                       '--format=json'))}
+
+        status = Path(f'/proc/{guest.gateway_pid()}/status').read_text()
+        assert 'Seccomp:\t2' in status and 'CapPrm:\t' + '0' * 16 in status
+
+
+def test_refusals():
+    with Guest() as guest:
+        for words, status, text in (
+                ('port=4421', 0, 'does not listen'),
+                ('queue=64', BAD_QUEUE_SIZE, 'rejects the queue'),
+                ('queue=5000', BAD_QUEUE_SIZE, 'more than 4096'),
+                ('queue=1', BAD_FORMAT, 'is not NVMe')):
+            guest.run(f'{CONNECT} {words}', error='rejected',
+                      code=CONSUMER_REJECT, status=status)
+            guest.wait_failure(text)
+        assert guest.metric('gateway_failures_total') == 4
+        assert 'is not NVMe' in guest.doctor()
+
+        # Nobody else gets to the gateway.
+        name = guest.gateways()[0]['name']
+        ctl('--wait=hosts port-add dvs0 other host=h1')
+        assert 'peer not allowed' in appctl('pvrdma/trace', 'other', name)
+
+        ctl(f'native-add dvs0 {ARRAY} 7 protocol=nvme')
+        for settings, text in (('vlan=7', 'no address of the array'),
+                               ('path=tcp', 'its path is pinned'),
+                               ('hca=off', 'it has hca=off')):
+            guest.configure(settings)
+            assert text in guest.trace() and text in guest.doctor()
+            guest.run(CONNECT, error='rejected')
+
+
+def test_policy():
+    with Guest(f'peers={ARRAY}') as guest:
+        guest.run('connect to=' + SECOND, error='rejected')
+        guest.run(CONNECT)
+        for change, back in (
+                (f'port-set dvs0 {guest.port} peers={SECOND}',
+                 f'port-set dvs0 {guest.port} peers={ARRAY}'),
+                (f'native-del dvs0 {ARRAY}',
+                 f'native-add dvs0 {ARRAY} protocol=nvme'),
+                (f'port-set dvs0 {guest.port} vlan=9',
+                 f'port-set dvs0 {guest.port} vlan=0')):
+            guest.start_io()
+            wait_for('the rows', lambda: guest.port in ctl('list Live_Path')
+                     and guest.port + '-nvme' in ctl('list Host_Private'))
+            warned('--wait=hosts ' + change, guest.port)
+            guest.want_cut()
+            guest.run(CONNECT, error='rejected')
+            ctl('--wait=hosts ' + back)
+            guest.reconnect()
+
+
+def test_limits():
+    with Guest('max-pinned=2M', 'max-rate=16M') as guest:
+        guest.run(CONNECT, error='rejected', status=NO_RESOURCES)
+        guest.wait_failure('max-pinned')
+        guest.configure('max-pinned=3M')
+        guest.run(CONNECT)
+        assert guest.metric('pinned_bytes') <= 3 << 20
+        started = time.monotonic()
+        guest.run('io op=write n=16 size=131072')
+        assert time.monotonic() - started > 0.8
+        assert guest.disk() == DISK.read_bytes()
+
+
+def test_survives():
+    with Guest(f'peers={ARRAY}') as guest:
+        guest.run(CONNECT)
+        guest.start_io()
+        old, name = guest.gateway_pid(), guest.gateways()[0]['name']
+        for event in (lambda: restart('h1', 'ovs-pvrdmad'), guest.reload,
+                      guest.qemu.move, guest.qemu.move, guest.qemu.move,
+                      lambda: restart('h2', 'ovs-pvrdmad'),
+                      lambda: guest.configure('host=h2'),
+                      lambda: restart('h1', 'ovs-pvrdmad', stop)):
+            event()
+            ctl('sync')
+            guest.wait_for_io()
+        guest.end_io()
+        assert f'gateway {name} on host h1' in appctl('pvrdma/show', host='h2')
+        assert 'still uses its gateway on host h1' in guest.doctor()
+        warned('host-drain h1', name, 'nvme reset')
+
+        guest.run('disconnect')
+        guest.reconnect()
+        assert len(guest.gateways()[0]['queues']) == 2
+        wait_for('the old gateway to end', lambda: ended(old)
+                 and name not in ctl('list Port_Binding'))
+
+
+def test_faults():
+    def set_uplink(is_up):
+        fabric.set_adapter(is_up)
+        wait_for('the uplink',
+                 lambda: ('verdict: gateway' in guest.trace()) == is_up)
+
+    def kill_gateway():
+        os.kill(guest.gateway_pid(), signal.SIGKILL)
+
+    with Guest() as guest:
+        guest.run(CONNECT)
+        for fault, mend in ((kill_gateway, lambda: None),
+                            (array.kill, lambda: array.start(DISK)),
+                            (lambda: set_uplink(False),
+                             lambda: set_uplink(True)),
+                            (guest.crash, lambda: None),
+                            (lambda: (guest.qemu.move(), kill_gateway()),
+                             lambda: None)):
+            guest.start_io()
+            fault()
+            guest.want_cut()
+            mend()
+            guest.reconnect()
+
+
+def test_late_write():
+    """Writes wait for a gateway that stands still.  The guest gives them up,
+    and writes other data through its new host's gateway."""
+    with Guest() as guest:
+        guest.run(CONNECT)
+        old = guest.gateway_pid()
+        guest.qemu.move()
+        guest.run(f'io op=write {WHOLE_DISK}')
+        with stopped(pid_of('h1', 'ovs-pvrdmad'), old):
+            guest.run('io op=write n=8 size=4096 timeout=2', error='timeout')
+            guest.run('reset')
+            guest.run(CONNECT)
+            guest.run(f'io op=write {WHOLE_DISK}')
+
+            # Its agent cannot tell it that the guest has left.
+            os.kill(old, signal.SIGCONT)
+            time.sleep(1)
+        wait_for('the old gateway to end', lambda: ended(old))
+        assert guest.disk() == DISK.read_bytes()
+
+
+def test_many():
+    array.start()
+    with contextlib.ExitStack() as stack:
+        guests = [stack.enter_context(Guest()) for _ in range(20)]
+        for line in CONNECT, 'start op=write n=2000 size=16384', 'wait':
+            for guest in guests:
+                guest.send(line)
+            if line == 'wait':
+                restart('h1', 'ovs-pvrdmad')
+            for guest in guests:
+                guest.answer()
+        wait_for('the gateways', lambda: appctl('pvrdma/show', check=False)
+                 .count('    queue ') == 40)
+
+
+with fabric.start() as words:
+    array = Array(words)
+    try:
+        array.start(DISK)
+        ctl('--wait=hosts switch-add dvs0 -- switch-add-host dvs0 h1 h2 '
+            '-- uplink-add dvs0 h1 fake0 -- uplink-add dvs0 h2 fake0 '
+            f'-- native-add dvs0 {ARRAY} protocol=nvme '
+            f'-- native-add dvs0 {SECOND} protocol=nvme')
+        run_tests(globals(), sys.argv[1:])
+    finally:
+        array.kill()

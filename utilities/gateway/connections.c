@@ -1,0 +1,411 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#include "gateway/connections.h"
+
+#include <arpa/inet.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/eventfd.h>
+#include <sys/param.h>
+#include <unistd.h>
+
+#include "gateway/link.h"
+#include "gateway/queue.h"
+#include "wire/cm-msg.h"
+
+#define RESOLVE_MS 10000
+#define MAX_RETRIES 7
+#define MAX_FETCHES 16          /* READs from the guest at once. */
+
+/* A pool takes at most this share of what may still be pinned, so that a guest
+ * with many queues gets them all. */
+#define POOL_SHARE 64
+
+struct connection {
+    struct link link;           /* In use if it has the guest's id. */
+    struct nvme_request request;
+    uint8_t max_fetches;        /* READs that the guest answers at once. */
+    bool is_answered;           /* The guest has its reply or rejection. */
+    struct gateway_link shown;
+};
+
+static struct connection connections[GATEWAY_MAX_LINKS];
+static size_t n_initialized;    /* Of 'connections'. */
+static struct rdma_event_channel *channel;
+static int wake_fd;
+static const struct gateway_config *config;
+static struct gateway_status status;
+
+#define FOR_EACH_CONNECTION(C)                                              \
+    for (struct connection *C = connections;                                \
+         (C) < &connections[n_initialized]; (C)++)                          \
+        if ((C)->link.guest.id)
+
+union address {
+    struct sockaddr any;
+    struct sockaddr_in v4;
+    struct sockaddr_in6 v6;
+};
+
+static union address
+make_address(const uint8_t gid[16], uint16_t port)
+{
+    union address a = { .v6 = { .sin6_family = AF_INET6,
+                                .sin6_port = htons(port) } };
+
+    memcpy(&a.v6.sin6_addr, gid, sizeof a.v6.sin6_addr);
+    if (IN6_IS_ADDR_V4MAPPED(&a.v6.sin6_addr)) {
+        a.v4 = (struct sockaddr_in) {
+            .sin_family = AF_INET, .sin_port = htons(port),
+            .sin_addr.s_addr = a.v6.sin6_addr.s6_addr32[3],
+        };
+    }
+    return a;
+}
+
+/* Records a failure for the agent.  'request' may be NULL. */
+static void __attribute__((format(printf, 2, 3)))
+note_failure(const struct nvme_request *request, const char *format, ...)
+{
+    va_list args;
+    int n = 0;
+
+    if (request) {
+        union address a = make_address(request->array, 0);
+        char text[INET6_ADDRSTRLEN];
+
+        inet_ntop(a.any.sa_family,
+                  a.any.sa_family == AF_INET ? (void *) &a.v4.sin_addr
+                                             : (void *) &a.v6.sin6_addr,
+                  text, sizeof text);
+        n = sprintf(status.failure, "%s port %u: ", text, request->port);
+    }
+    va_start(args, format);
+    vsnprintf(status.failure + n, sizeof status.failure - n, format, args);
+    va_end(args);
+    status.n_failures++;
+}
+
+static void
+reject(struct rdma_cm_id *id, enum nvme_rejection why)
+{
+    const uint8_t data[4] = { [2] = why };
+
+    rdma_reject(id, data, sizeof data);
+}
+
+static void
+end(struct connection *c)
+{
+    if (link_has_failed(&c->link) && c->link.failure[0]) {
+        note_failure(&c->request, "%s", c->link.failure);
+    }
+    if (!c->is_answered) {
+        reject(c->link.guest.id, NVME_NO_RESOURCES);
+    }
+    status.pinned -= c->link.size;
+    link_close(&c->link);
+    if (c->link.array.id) {
+        rdma_destroy_id(c->link.array.id);
+    }
+    rdma_destroy_id(c->link.guest.id);
+    c->link.guest.id = c->link.array.id = NULL;
+}
+
+/* Returns the first route to 'array', from 'source' unless that is NULL. */
+static const struct gateway_route *
+find_route(const uint8_t array[16], const uint8_t *source)
+{
+    for (uint32_t i = 0; i < config->n_routes; i++) {
+        const struct gateway_route *route = &config->routes[i];
+
+        if (!memcmp(route->array, array, sizeof route->array)
+            && (!source
+                || !memcmp(route->source, source, sizeof route->source))) {
+            return route;
+        }
+    }
+    return NULL;
+}
+
+static struct connection *
+find_unused(void)
+{
+    for (size_t i = 0; i < GATEWAY_MAX_LINKS; i++) {
+        if (i == n_initialized) {
+            link_init(&connections[n_initialized++].link, wake_fd);
+        }
+        if (!connections[i].link.guest.id) {
+            return &connections[i];
+        }
+    }
+    return NULL;
+}
+
+/* The steps of a connection.  Each returns false if the connection ends. */
+
+static bool
+check_call(const struct connection *c, int result, const char *call)
+{
+    if (result) {
+        note_failure(&c->request, "%s: %s", call, strerror(errno));
+    }
+    return !result;
+}
+
+static bool
+resolve_address(struct connection *c)
+{
+    union address from = make_address(c->shown.route.source, 0);
+    union address to = make_address(c->request.array, c->request.port);
+    uint8_t tos = c->shown.route.traffic_class;
+    struct rdma_cm_id **idp = &c->link.array.id;
+
+    if (rdma_create_id(channel, idp, c, RDMA_PS_TCP)
+        || (tos && rdma_set_option(*idp, RDMA_OPTION_ID, RDMA_OPTION_ID_TOS,
+                                   &tos, sizeof tos))
+        || rdma_resolve_addr(*idp, &from.any, &to.any, RESOLVE_MS)) {
+        note_failure(&c->request, "cannot use the adapter's address (%s); "
+                     "load rdma_ucm, and let the VMs' user open "
+                     "/dev/infiniband/*", strerror(errno));
+        return false;
+    }
+    return true;
+}
+
+static void
+handle_request(const struct rdma_cm_event *event)
+{
+    const struct rdma_conn_param *guest = &event->param.conn;
+    struct nvme_request request;
+    enum nvme_rejection rejection = nvme_decode_request(
+        guest->private_data, guest->private_data_len, &request);
+    const struct gateway_route *route = find_route(request.array, NULL);
+    struct connection *c = find_unused();
+
+    if (rejection || !route || !c) {
+        note_failure(&request, "%s",
+                     rejection == NVME_INVALID_QUEUE_SIZE
+                     ? "a queue has more than 4096 entries; connect with a "
+                       "smaller --queue-size"
+                     : rejection ? "the request is not NVMe's; give other "
+                                   "services an address without protocol=nvme"
+                     : !route ? "the VM may not reach it; see pvrdma/trace"
+                     : "the VM has 1024 queues; connect with fewer");
+        reject(event->id, rejection ? rejection : NVME_NO_RESOURCES);
+        rdma_destroy_id(event->id);
+        return;
+    }
+    event->id->context = c;
+    c->link.guest.id = event->id;
+    c->request = request;
+    c->max_fetches = MIN(guest->initiator_depth, MAX_FETCHES);
+    c->is_answered = false;
+    c->shown = (struct gateway_link) { .route = *route, .port = request.port,
+                                       .queue = request.queue };
+    if (!resolve_address(c)) {
+        end(c);
+    }
+}
+
+static bool
+open_link(struct connection *c)
+{
+    uint64_t room = config->max_pinned
+                    - MIN(config->max_pinned, status.pinned);
+    uint64_t share = c->request.queue ? room / POOL_SHARE : 0;
+    size_t pool_size = MAX(MIN(share - share % QUEUE_PAGE, QUEUE_MAX_POOL),
+                           QUEUE_MIN_POOL);
+
+    if (pool_size + QUEUE_MESSAGES_SIZE(c->request.depth) > room) {
+        note_failure(&c->request, "queue %u exceeds the port's max-pinned; "
+                     "raise that, or connect with fewer or smaller queues",
+                     c->request.queue);
+        return false;
+    }
+
+    int error = link_open(&c->link, &c->request, pool_size);
+    status.pinned += c->link.size;
+    if (error) {
+        note_failure(&c->request, "cannot make a queue: %s%s", strerror(error),
+                     error == ENOMEM ? "; raise the agent's limit of locked "
+                                       "memory (LimitMEMLOCK=)" : "");
+    }
+    return !error;
+}
+
+static bool
+connect_array(struct connection *c)
+{
+    struct rdma_conn_param param = {
+        .private_data = c->request.data,
+        .private_data_len = sizeof c->request.data,
+        .responder_resources = RDMA_MAX_RESP_RES, .flow_control = 1,
+        .retry_count = MAX_RETRIES, .rnr_retry_count = MAX_RETRIES,
+    };
+
+    return open_link(c)
+           && check_call(c, rdma_connect(c->link.array.id, &param),
+                         "rdma_connect");
+}
+
+static bool
+accept_guest(struct connection *c, const struct rdma_conn_param *array)
+{
+    struct rdma_conn_param param = {
+        .private_data = array->private_data,
+        .private_data_len = MIN(array->private_data_len, NVME_PRIVATE_SIZE),
+        .initiator_depth = c->max_fetches, .flow_control = 1,
+        .rnr_retry_count = MAX_RETRIES,
+    };
+
+    c->shown.qpn = c->link.guest.id->qp->qp_num;
+    c->shown.hca_qpn = c->link.array.id->qp->qp_num;
+    c->shown.array_qpn = array->qp_num;
+    c->is_answered = check_call(c, rdma_accept(c->link.guest.id, &param),
+                                "rdma_accept");
+    return c->is_answered;
+}
+
+static bool
+pass_rejection(struct connection *c, const struct rdma_cm_event *event)
+{
+    const struct rdma_conn_param *array = &event->param.conn;
+
+    note_failure(&c->request, "%s", event->status == CM_REJ_INVALID_SERVICE_ID
+                 ? "the array does not listen there; check the port number"
+                 : "the array rejects the queue; see its log");
+    rdma_reject(c->link.guest.id, array->private_data,
+                MIN(array->private_data_len, NVME_PRIVATE_SIZE));
+    c->is_answered = true;
+    return false;
+}
+
+static bool
+handle_array_event(struct connection *c, const struct rdma_cm_event *event)
+{
+    switch ((int) event->event) {
+    case RDMA_CM_EVENT_ADDR_RESOLVED:
+        return check_call(c, rdma_resolve_route(event->id, RESOLVE_MS),
+                          "rdma_resolve_route");
+    case RDMA_CM_EVENT_ROUTE_RESOLVED:
+        return connect_array(c);
+    case RDMA_CM_EVENT_ESTABLISHED:
+        return accept_guest(c, &event->param.conn);
+    case RDMA_CM_EVENT_REJECTED:
+        return pass_rejection(c, event);
+    case RDMA_CM_EVENT_DISCONNECTED:
+        return false;
+    default:
+        note_failure(&c->request, "the array is not reached (%s); try ping "
+                     "from the host", rdma_event_str(event->event));
+        return false;
+    }
+}
+
+/* Handles one event.  It is copied and acknowledged first, because
+ * rdma_destroy_id() waits for that. */
+static void
+handle_event(void)
+{
+    uint8_t private_data[UINT8_MAX];
+    struct rdma_cm_event *original = NULL;
+
+    if (!channel || rdma_get_cm_event(channel, &original)) {
+        return;
+    }
+
+    struct rdma_cm_event event = *original;
+    struct rdma_conn_param *param = &event.param.conn;
+    if (param->private_data_len) {
+        param->private_data = memcpy(private_data, param->private_data,
+                                     param->private_data_len);
+    }
+    rdma_ack_cm_event(original);
+
+    struct connection *c = event.id->context;
+    if (event.event == RDMA_CM_EVENT_DEVICE_REMOVAL) {
+        _exit(0);               /* The port or an adapter is gone. */
+    } else if (event.event == RDMA_CM_EVENT_CONNECT_REQUEST) {
+        handle_request(&event);
+    } else if (c && (event.id == c->link.array.id
+                     ? !handle_array_event(c, &event)
+                     : event.event != RDMA_CM_EVENT_ESTABLISHED)) {
+        end(c);
+    }
+}
+
+void
+connections_run(void)
+{
+    eventfd_t n_failed = 0;
+
+    if (!eventfd_read(wake_fd, &n_failed)) {
+        FOR_EACH_CONNECTION (c) {
+            if (link_has_failed(&c->link)) {
+                end(c);
+            }
+        }
+    }
+    handle_event();
+}
+
+static void
+start_listening(void)
+{
+    union address own = make_address(config->gid, GATEWAY_PORT);
+    static struct rdma_cm_id *listener;
+
+    status.listens = !rdma_create_id(channel, &listener, NULL, RDMA_PS_TCP)
+                     && !rdma_bind_addr(listener, &own.any)
+                     && !rdma_listen(listener, GATEWAY_MAX_LINKS);
+    if (!status.listens) {
+        note_failure(NULL, "cannot listen on its port: %s", strerror(errno));
+    }
+}
+
+/* '*config_' must stay as it is until the next call. */
+void
+connections_configure(const struct gateway_config *config_)
+{
+    bool is_first = !config;
+
+    config = config_;
+    if (is_first && channel) {
+        start_listening();
+    }
+    FOR_EACH_CONNECTION (c) {
+        if (!find_route(c->request.array, c->shown.route.source)) {
+            end(c);
+        }
+    }
+}
+
+/* Stores the descriptors to poll, or -1.  The status tells of a failure. */
+void
+connections_init(int fds[CONNECTIONS_N_FDS])
+{
+    wake_fd = eventfd(0, EFD_NONBLOCK);
+    channel = wake_fd < 0 ? NULL : rdma_create_event_channel();
+    if (!channel || fcntl(channel->fd, F_SETFL, O_NONBLOCK)) {
+        note_failure(NULL, "cannot open rdma_cm: %s", strerror(errno));
+        channel = NULL;
+    }
+    fds[0] = wake_fd;
+    fds[1] = channel ? channel->fd : -1;
+}
+
+const struct gateway_status *
+connections_get_status(void)
+{
+    status.version = GATEWAY_MSG_VERSION;
+    status.n_links = 0;
+    FOR_EACH_CONNECTION (c) {
+        status.links[status.n_links++] = c->shown;
+    }
+    return &status;
+}

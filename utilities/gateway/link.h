@@ -1,0 +1,56 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#ifndef GATEWAY_LINK_H
+#define GATEWAY_LINK_H 1
+
+/* The two QPs of a queue, and the threads that serve them.
+ * ========================================================
+ *
+ * A link has its own memory, which it registers once, and its own protection
+ * domain on each device.  Each device has a thread that sleeps on a completion
+ * channel.
+ *
+ * Place: connections.c opens and closes links.  queue.c says what to post.
+ *
+ * Thread-safety: the main thread calls all functions.  The memory of a link
+ * must stay for ever, since a thread may hold an event for a closed one. */
+
+#include <pthread.h>
+#include <rdma/rdma_cma.h>
+#include <stdbool.h>
+
+#include "gateway/nvme.h"
+
+#define LINK_FAILURE_SIZE 160
+
+/* The end of a link on one device. */
+struct link_side {
+    struct link *link;          /* Immutable. */
+    struct rdma_cm_id *id;      /* The caller's; it has the QP. */
+    struct ibv_pd *pd;
+    struct ibv_cq *cq;
+    struct ibv_mr *messages, *pool;
+};
+
+struct link {
+    pthread_mutex_t mutex;
+    int wake_fd;                /* An eventfd, written after a failure. */
+
+    /* Guarded by 'mutex'. */
+    struct queue *queue;        /* NULL unless the link is open. */
+    bool has_failed;            /* It posts nothing more. */
+    char failure[LINK_FAILURE_SIZE];    /* Empty after a plain disconnect. */
+
+    /* The main thread's, and immutable while the link is open. */
+    struct link_side guest, array;
+    uint8_t *memory;            /* The pool, and then the messages. */
+    size_t size;                /* Of 'memory'. */
+};
+
+void link_init(struct link *, int wake_fd);
+int link_open(struct link *, const struct nvme_request *, size_t pool_size);
+void link_close(struct link *);
+bool link_has_failed(struct link *);
+
+#endif /* gateway/link.h */

@@ -1,0 +1,144 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#include "gateway/nvme.h"
+
+#include <arpa/inet.h>
+#include <string.h>
+
+#include "wire/cm-msg.h"
+
+/* Offsets. */
+enum { REQUEST_FORMAT = 0, REQUEST_QUEUE = 2, REQUEST_SQ_SIZE = 6 };
+enum {
+    COMMAND_OPCODE = 0, COMMAND_FLAGS = 1, COMMAND_ID = 2, COMMAND_FCTYPE = 4,
+    SGL_ADDRESS = 24, SGL_SIZE = 32, SGL_KEY = 35, SGL_TYPE = 39,
+    COMMAND_CNS = 40,
+};
+enum { RESPONSE_ID = 12, RESPONSE_STATUS = 14 };
+enum { IDENTITY_MDTS = 77, IDENTITY_IOCCSZ = 1792, IDENTITY_MSDBD = 1803 };
+
+/* Values. */
+enum { OPCODE_IDENTIFY = 6, OPCODE_FABRICS = 0x7f };
+enum { TYPE_INLINE = 1, TYPE_KEYED = 0x40, TYPE_INVALIDATE = 0x4f };
+enum { WAY_TO_ARRAY = 1, WAY_MASK = 3 };
+enum { FUSE_FIRST = 1, FUSE_MASK = 3 };
+enum { CNS_CONTROLLER = 1, IOCCSZ_UNIT = 16, MAX_MDTS = 7 };
+
+_Static_assert(4096U << MAX_MDTS == NVME_MAX_TRANSFER, "in pages of 4 KiB");
+
+static uint64_t
+get_le(const uint8_t *p, size_t size)
+{
+    uint64_t value = 0;
+
+    while (size--) {
+        value = value << 8 | p[size];
+    }
+    return value;
+}
+
+static void
+put_le(uint8_t *p, size_t size, uint64_t value)
+{
+    for (size_t i = 0; i < size; i++) {
+        p[i] = value >> 8 * i;
+    }
+}
+
+/* Decodes the 'size' bytes of a request's private data. */
+enum nvme_rejection
+nvme_decode_request(const uint8_t *data, size_t size, struct nvme_request *r)
+{
+    struct cm_msg_target target;
+
+    memset(r, 0, sizeof *r);
+    if (size < CM_MSG_TARGET_OFS + sizeof target) {
+        return NVME_INVALID_LENGTH;
+    }
+    memcpy(&target, data + CM_MSG_TARGET_OFS, sizeof target);
+    memcpy(r->array, target.gid, sizeof r->array);
+    memcpy(r->data, data, sizeof r->data);
+    r->port = ntohl(target.service) & UINT16_MAX;
+    r->queue = get_le(r->data + REQUEST_QUEUE, 2);
+    r->depth = get_le(r->data + REQUEST_SQ_SIZE, 2) + 1;
+    return get_le(r->data + REQUEST_FORMAT, 2) || r->depth < 2
+           ? NVME_INVALID_FORMAT
+           : r->depth > NVME_MAX_DEPTH ? NVME_INVALID_QUEUE_SIZE
+           : NVME_ACCEPTED;
+}
+
+void
+nvme_decode_command(const uint8_t capsule[NVME_COMMAND_SIZE],
+                    struct nvme_command *c)
+{
+    uint8_t opcode = capsule[COMMAND_OPCODE], type = capsule[SGL_TYPE];
+    uint8_t way = (opcode == OPCODE_FABRICS ? capsule[COMMAND_FCTYPE] : opcode)
+                  & WAY_MASK;
+    uint32_t size = get_le(capsule + SGL_SIZE, 3);
+
+    *c = (struct nvme_command) {
+        .id = get_le(capsule + COMMAND_ID, 2),
+        .starts_pair = (capsule[COMMAND_FLAGS] & FUSE_MASK) == FUSE_FIRST,
+        .identifies = opcode == OPCODE_IDENTIFY
+                      && capsule[COMMAND_CNS] == CNS_CONTROLLER,
+        .is_inline = type == TYPE_INLINE,
+    };
+    if ((type != TYPE_KEYED && type != TYPE_INVALIDATE)
+        || size > NVME_MAX_TRANSFER) {
+        c->is_unfit = !c->is_inline;
+        return;
+    }
+
+    /* As for Linux, a buffer without a direction is one to read into. */
+    c->to_array = size && way & WAY_TO_ARRAY;
+    c->to_guest = size && way != WAY_TO_ARRAY;
+    c->invalidates = type == TYPE_INVALIDATE;
+    c->size = size;
+    c->key = get_le(capsule + SGL_KEY, 4);
+    c->address = get_le(capsule + SGL_ADDRESS, 8);
+}
+
+/* Names a buffer whose key stays valid. */
+void
+nvme_set_buffer(uint8_t capsule[NVME_COMMAND_SIZE], uint64_t address,
+                uint32_t size, uint32_t key)
+{
+    put_le(capsule + SGL_ADDRESS, 8, size ? address : 0);
+    put_le(capsule + SGL_SIZE, 3, size);
+    put_le(capsule + SGL_KEY, 4, size ? key : 0);
+    capsule[SGL_TYPE] = TYPE_KEYED;
+}
+
+uint16_t
+nvme_response_id(const uint8_t response[NVME_RESPONSE_SIZE])
+{
+    return get_le(response + RESPONSE_ID, 2);
+}
+
+bool
+nvme_response_is_success(const uint8_t response[NVME_RESPONSE_SIZE])
+{
+    const unsigned int code_and_type = 0xffe;
+
+    return !(get_le(response + RESPONSE_STATUS, 2) & code_and_type);
+}
+
+/* Lowers the limits in the data of Identify Controller to the gateway's: the
+ * size of a transfer and of a capsule, and one descriptor for a command. */
+void
+nvme_limit_controller(uint8_t *identity, size_t size)
+{
+    const uint32_t max_ioccsz = NVME_MAX_CAPSULE / IOCCSZ_UNIT;
+
+    if (size <= IDENTITY_MSDBD) {
+        return;
+    }
+    if (!identity[IDENTITY_MDTS] || identity[IDENTITY_MDTS] > MAX_MDTS) {
+        identity[IDENTITY_MDTS] = MAX_MDTS;
+    }
+    if (get_le(identity + IDENTITY_IOCCSZ, 4) > max_ioccsz) {
+        put_le(identity + IDENTITY_IOCCSZ, 4, max_ioccsz);
+    }
+    identity[IDENTITY_MSDBD] = 1;
+}

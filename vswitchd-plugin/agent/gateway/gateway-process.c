@@ -1,0 +1,227 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#include <config.h>
+
+#include "agent/gateway/gateway-process.h"
+
+#include <errno.h>
+#include <string.h>
+#include <sys/epoll.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include "agent/config/vm-user.h"
+#include "agent/util/helper.h"
+#include "agent/util/history.h"
+#include "agent/util/memfd.h"
+#include "agent/util/programs.h"
+#include "common/ovs-compat.h"
+#include "dirs.h"
+#include "openvswitch/vlog.h"
+#include "svec.h"
+#include "timeval.h"
+#include "util.h"
+
+VLOG_DEFINE_THIS_MODULE(pvrdma_gateway);
+
+BUILD_ASSERT_DECL(GATEWAY_LISTEN_FD == HELPER_LISTEN_FD);
+
+static struct vlog_rate_limit rl = VLOG_RATE_LIMIT_INIT(5, 20);
+
+#define ERROR_FILE_SIZE 4096
+
+/* Takes 'text'. */
+static void
+note_failure(struct gateway_process *p, uint32_t count, char *text)
+{
+    for (char *c = text; *c; c++) {
+        if (*c < ' ' || *c > '~') {
+            *c = '?';
+        }
+    }
+    VLOG_WARN_RL(&rl, "%s: %s", p->name, text);
+    if (!nullable_string_is_equal(text, p->failure)) {
+        history_add("%s: %s", p->name, text);
+    }
+    free(p->failure);
+    p->failure = text;
+    p->failed_at = time_msec();
+    p->n_failures += count;
+}
+
+static void
+disconnect(struct gateway_process *p)
+{
+    int fd = p->socket.fd;
+
+    if (fd >= 0) {
+        events_remove(&p->socket);
+        close(fd);
+    }
+    if (p->error_fd >= 0) {
+        close(p->error_fd);
+    }
+    helper_release(p->pid);
+    free(p->config);
+    memset(p->status, 0, offsetof(struct gateway_status, links));
+    p->error_fd = -1;
+    p->pid = 0;
+    p->config = NULL;
+    p->has_reported = false;
+}
+
+static void
+handle_end(struct gateway_process *p)
+{
+    char words[256] = "";
+
+    if (!p->status->listens && p->error_fd >= 0) {
+        ovs_ignore(pread(p->error_fd, words, sizeof words - 1, 0));
+        words[strcspn(words, "\n")] = '\0';
+    }
+    note_failure(p, 1, xasprintf(
+        "ovs-pvrdma-nvme has ended: %s",
+        words[0] ? words : "the guest's next connection starts another"));
+    disconnect(p);
+}
+
+static void
+handle_status(struct gateway_process *p, const struct gateway_status *status)
+{
+    uint32_t n_new = status->n_failures - p->status->n_failures;
+
+    /* An earlier agent has counted those of an adopted process. */
+    if (n_new && (p->pid || p->has_reported)) {
+        note_failure(p, n_new,
+                     xmemdup0(status->failure, sizeof status->failure));
+    }
+    memcpy(p->status, status, gateway_status_size(status));
+    p->has_reported = true;
+    if (n_new && !status->listens) {
+        disconnect(p);
+    }
+}
+
+static void
+send_config(struct gateway_process *p)
+{
+    bool waits = send(p->socket.fd, p->config, gateway_config_size(p->config),
+                      MSG_NOSIGNAL) < 0 && errno == EAGAIN;
+
+    events_modify(&p->socket, waits ? EPOLLIN | EPOLLOUT : EPOLLIN);
+}
+
+static void
+socket_ready(struct event_source *source, uint32_t events)
+{
+    struct gateway_process *p = CONTAINER_OF(source, struct gateway_process,
+                                             socket);
+    static struct gateway_status status;
+
+    if (events & EPOLLOUT) {
+        send_config(p);
+    }
+
+    ssize_t size = recv(source->fd, &status, sizeof status, 0);
+    if (status.version == GATEWAY_MSG_VERSION
+        && size == (int64_t) gateway_status_size(&status)) {
+        handle_status(p, &status);
+    } else if (size >= 0 || (errno != EAGAIN && errno != EINTR)) {
+        handle_end(p);
+    }
+    p->changed();
+}
+
+/* Takes 'fd', a connection or a negative errno.  Returns 0 or an errno. */
+static int
+attach(struct gateway_process *p, int fd)
+{
+    int error = fd < 0 ? -fd
+                       : events_add(&p->socket, fd, EPOLLIN, socket_ready);
+
+    if (error && fd >= 0) {
+        close(fd);
+    }
+    return error;
+}
+
+/* Starts the gateway of the port 'vm'.  Tests name another switch's port in
+ * PVRDMA_FABRIC, which then stands for the adapter. */
+void
+gateway_process_start(struct gateway_process *p, const char *vm)
+{
+    const char *fabric = getenv("PVRDMA_FABRIC");
+    struct svec argv = SVEC_EMPTY_INITIALIZER;
+
+    svec_add_nocopy(&argv, programs_find_utility("pvrdma-run"));
+    svec_add_nocopy(&argv, xasprintf("--socket=%s/pvrdma/%s", ovs_rundir(),
+                                     p->name));
+    if (fabric) {
+        svec_add_nocopy(&argv, xasprintf("--socket=%s", fabric));
+    }
+    svec_add(&argv, "--");
+    svec_add_nocopy(&argv, programs_find("ovs-pvrdma-nvme"));
+    svec_add(&argv, vm);
+    svec_add_nocopy(&argv, xasprintf("%u", vm_user_get()));
+    svec_terminate(&argv);
+    if (memfd_create_sealed("pvrdma-errors", ERROR_FILE_SIZE, &p->error_fd)) {
+        p->error_fd = -1;
+    }
+
+    int error = attach(p, helper_start(p->path, argv.names, p->error_fd,
+                                       &p->pid));
+    if (error) {
+        note_failure(p, 1, xasprintf("cannot start %s: %s; check the "
+                                     "installation", argv.names[0],
+                                     ovs_strerror(error)));
+        disconnect(p);
+    }
+    svec_destroy(&argv);
+}
+
+/* Connects to the process of an earlier agent, if that still runs. */
+void
+gateway_process_adopt(struct gateway_process *p)
+{
+    attach(p, helper_connect(p->path));
+}
+
+/* Sends '*config' unless the process has it already. */
+void
+gateway_process_configure(struct gateway_process *p,
+                          const struct gateway_config *config)
+{
+    size_t size = gateway_config_size(config);
+
+    if (p->socket.fd >= 0
+        && (!p->config || p->config->n_routes != config->n_routes
+            || memcmp(p->config, config, size) != 0)) {
+        free(p->config);
+        p->config = xmemdup(config, size);
+        send_config(p);
+    }
+}
+
+/* 'name' must outlive 'p'. */
+void
+gateway_process_init(struct gateway_process *p, const char *name,
+                     void (*changed)(void))
+{
+    *p = (struct gateway_process) {
+        .name = name, .changed = changed, .socket.fd = -1, .error_fd = -1,
+        .path = xasprintf("%s/"GATEWAY_FILE_PREFIX"%s.sock", ovs_rundir(),
+                          name),
+        .status = xzalloc(sizeof *p->status),
+    };
+}
+
+/* The process goes on as long as it has links. */
+void
+gateway_process_uninit(struct gateway_process *p)
+{
+    disconnect(p);
+    free(p->status);
+    free(p->failure);
+    free(p->path);
+}

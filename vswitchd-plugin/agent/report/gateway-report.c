@@ -1,0 +1,198 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#include <config.h>
+
+#include "agent/report/gateway-report.h"
+
+#include <string.h>
+
+#include "agent/channel/channel.h"
+#include "agent/channel/far-channel.h"
+#include "agent/cluster/remote-ports.h"
+#include "agent/gateway/gateways.h"
+#include "agent/port/registry.h"
+#include "agent/port/session.h"
+#include "agent/report/report-private.h"
+#include "common/ovs-compat.h"
+#include "common/value.h"
+#include "openvswitch/dynamic-string.h"
+#include "openvswitch/json.h"
+#include "timeval.h"
+
+/* How long a failure is shown. */
+#define FAILURE_MS (10 * 60 * 1000LL)
+
+static const char *
+format_address(const uint8_t gid[16], char text[INET6_ADDRSTRLEN])
+{
+    struct in6_addr address;
+
+    memcpy(&address, gid, sizeof address);
+    value_format_ip(&address, text);
+    return text;
+}
+
+static struct json *
+link_to_json(const struct gateway_link *link)
+{
+    struct json *json = json_object_create();
+    char text[INET6_ADDRSTRLEN];
+
+    json_object_put_string(json, "array",
+                           format_address(link->route.array, text));
+    json_object_put_string(json, "source",
+                           format_address(link->route.source, text));
+    put_int(json, "array_port", link->port);
+    put_int(json, "queue", link->queue);
+    put_int(json, "qpn", link->qpn);
+    return json;
+}
+
+static struct json *
+gateway_to_json(const struct gateway *g)
+{
+    const struct gateway_process *p = &g->process;
+    struct json *queues = json_array_create_empty();
+    struct json *json = json_object_create();
+
+    for (uint32_t i = 0; i < p->status->n_links; i++) {
+        json_array_add(queues, link_to_json(&p->status->links[i]));
+    }
+    json_object_put_string(json, "name", g->name);
+    json_object_put(json, "queues", queues);
+    put_int(json, "pinned_bytes", p->status->pinned);
+    if (p->failure && time_msec() < p->failed_at + FAILURE_MS) {
+        json_object_put_string(json, "failure", p->failure);
+        put_int(json, "failure_age_s", (time_msec() - p->failed_at) / 1000);
+    }
+    return json;
+}
+
+static void
+add_remote_gateways(struct json *array, const struct session *s)
+{
+    const struct channel_end *end = NULL;
+
+    LIST_FOR_EACH (end, node, &s->ends) {
+        const struct channel *c = end->channel;
+        const struct remote_port *peer = !c->far ? NULL
+            : remote_port_lookup(s->port->bridge, far_channel_get_port(c));
+
+        if (peer && peer->gateway_for && !ovs_list_is_empty(&c->wishes)) {
+            struct json *json = json_object_create();
+
+            json_object_put_string(json, "name", peer->name);
+            json_object_put_string(json, "host", peer->path.host->name);
+            json_array_add(array, json);
+        }
+    }
+}
+
+/* A gateway is shown with its VM's port, or with its own if this host does not
+ * have that. */
+void
+gateway_report_put(struct json *object, const struct port *port)
+{
+    const struct gateway *g = gateways_find(port);
+    struct json *array = json_array_create_empty();
+    const struct session *s = NULL;
+
+    if (port->gateway_for) {
+        json_object_put_string(object, "gateway_for", port->gateway_for);
+    }
+    if (g && !(port->gateway_for && registry_lookup(port->gateway_for))) {
+        json_array_add(array, gateway_to_json(g));
+    }
+    LIST_FOR_EACH (s, node, &port->sessions) {
+        if (s->vm) {
+            add_remote_gateways(array, s);
+        }
+    }
+    if (json_array_size(array)) {
+        json_object_put(object, "gateways", array);
+    } else {
+        json_destroy(array);
+    }
+}
+
+static const struct json *
+get(const struct json *json, const char *name)
+{
+    return shash_find_data(json_object(json), name);
+}
+
+static void
+format_gateway(struct ds *ds, const struct json *json)
+{
+    const struct json *queues = get(json, "queues");
+
+    ds_put_format(ds, "  gateway %s", json_string(get(json, "name")));
+    if (!queues) {
+        ds_put_format(ds, " on host %s, until the guest reconnects\n",
+                      json_string(get(json, "host")));
+        return;
+    }
+    ds_put_format(ds, ", %"PRId64" MiB pinned\n",
+                  json_integer(get(json, "pinned_bytes")) >> 20);
+    for (size_t i = 0; i < json_array_size(queues); i++) {
+        const struct json *q = json_array_at(queues, i);
+
+        ds_put_format(ds, "    queue %"PRId64" to %s port %"PRId64" from "
+                      "%s%s\n", json_integer(get(q, "queue")),
+                      json_string(get(q, "array")),
+                      json_integer(get(q, "array_port")),
+                      json_string(get(q, "source")),
+                      json_integer(get(q, "qpn")) ? "" : ", connecting");
+    }
+    if (get(json, "failure")) {
+        ds_put_format(ds, "    %"PRId64" s ago: %s\n",
+                      json_integer(get(json, "failure_age_s")),
+                      json_string(get(json, "failure")));
+    }
+}
+
+void
+gateway_report_format(struct ds *ds, const struct json *object)
+{
+    const struct json *array = get(object, "gateways");
+
+    if (get(object, "gateway_for")) {
+        ds_put_format(ds, "  the NVMe gateway of %s\n",
+                      json_string(get(object, "gateway_for")));
+    }
+    for (size_t i = 0; array && i < json_array_size(array); i++) {
+        format_gateway(ds, json_array_at(array, i));
+    }
+}
+
+struct survey {
+    const struct port *port;
+    struct json *arrays;
+};
+
+static void
+put_array(void *survey_, const uint8_t gid[16])
+{
+    const struct survey *survey = survey_;
+    char text[INET6_ADDRSTRLEN];
+    struct path_decision d;
+
+    /* Policy refuses without an errno. */
+    path_decide(registry_get_view(), &survey->port->path, gid, PORT_QP_RC, &d);
+    if (d.native && d.native->is_nvme && d.error) {
+        json_object_put_string(survey->arrays, format_address(gid, text),
+                               d.by_gateway ? "" : d.reason);
+    }
+}
+
+/* Returns an object with each array that 'port' is to reach by a gateway, and
+ * what it lacks for that, or "". */
+struct json *
+gateway_report_arrays(const struct port *port)
+{
+    struct survey survey = { port, json_object_create() };
+
+    path_view_visit_gids(registry_get_view(), false, put_array, &survey);
+    return survey.arrays;
+}

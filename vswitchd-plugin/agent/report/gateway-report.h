@@ -1,0 +1,19 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#ifndef AGENT_REPORT_GATEWAY_REPORT_H
+#define AGENT_REPORT_GATEWAY_REPORT_H 1
+
+/* NVMe gateways in pvrdma/show and pvrdma/health.
+ *
+ * Place: report.c, report-text.c and health.c. */
+
+struct ds;
+struct json;
+struct port;
+
+void gateway_report_put(struct json *object, const struct port *);
+void gateway_report_format(struct ds *, const struct json *object);
+struct json *gateway_report_arrays(const struct port *);
+
+#endif /* agent/report/gateway-report.h */
