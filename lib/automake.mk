@@ -213,6 +213,8 @@ libpvrdma_la_SOURCES = \
 	lib/rc/bypass.c \
 	lib/rc/bypass.h \
 	lib/rc/execute.h \
+	lib/rc/congestion.c \
+	lib/rc/congestion.h \
 	lib/rc/flow.c \
 	lib/rc/flow.h \
 	lib/rc/marks.c \

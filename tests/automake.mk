@@ -189,6 +189,7 @@ TESTSUITE_HELPERS = \
 	tests/system/multihost/rate.py \
 	tests/system/multihost/refill.py \
 	tests/system/multihost/renumber.py \
+	tests/system/multihost/roce-queue.py \
 	tests/system/multihost/roce.py \
 	tests/system/multihost/roce_networks.py \
 	tests/system/multihost/roce_wire.py \

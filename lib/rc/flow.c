@@ -12,8 +12,7 @@
 #include "verbs/device-private.h"
 #include "verbs/tap.h"
 
-/* The window halves at each loss or CNP, and grows by one packet with each
- * ACK. */
+/* The window halves at each loss, and grows by one packet with each ACK. */
 #define MIN_WINDOW 8U
 #define FIRST_WINDOW 128U
 #define MAX_WINDOW 256U
@@ -110,7 +109,7 @@ flow_bind(struct qp *qp)
     struct rc_flow *flow = flow_of(qp);
     bool resumes = qp_has_packets(qp);
 
-    flow->is_paced = flow->is_cut = false;
+    flow->congestion = (struct congestion) { 0 };
     if (!lane_packets(lane)) {
         flow_set_psn_shift(qp, CHAN_SEGMENT_SHIFT);
         return;
@@ -295,9 +294,8 @@ flow_receive(struct qp *qp, struct transport_rx *rx, struct cq_poller *poller)
 
 /* Congestion. */
 
-/* Handles the CNP at the head of the lane of 'qp', which may be NULL.  A peer
- * sends a CNP every 50 us, so one counts only after the last cut has had time
- * to work: a tick, and a round trip of the requests. */
+/* Handles the CNP at the head of the lane of 'qp', which may be NULL.  The CNPs
+ * of a tick take at most half of the window. */
 void
 flow_receive_cnp(struct qp *qp, const struct packet_flow *from)
 {
@@ -306,45 +304,37 @@ flow_receive_cnp(struct qp *qp, const struct packet_flow *from)
     }
 
     struct rc_flow *flow = flow_of(qp);
-    if (flow->is_cut || (flow->is_paced && sq_is_outstanding(&qp->sq)
-                         && chan_psn_diff(flow->cut_psn, qp->sq.acked) > 1)) {
-        return;
+    if (!flow->congestion.n_cnps++) {
+        flow->least_window = flow->window / 2;
+        lane_packets(qp_lane(qp))->wants_timers = true;
+        count(qp, ROCE_SLOWDOWNS);
     }
-    set_window(flow, flow->window / 2);
-    flow->is_paced = flow->is_cut = true;
-    flow->cut_psn = qp->sq.psn;
-    lane_packets(qp_lane(qp))->wants_timers = true;
-    count(qp, ROCE_SLOWDOWNS);
+    if (flow->window >= flow->least_window + CONGESTION_CUT) {
+        set_window(flow, flow->window - CONGESTION_CUT);
+    }
 }
 
-/* Counts a response packet of 'qp', which is paced.  Returns false if the
- * packet has to wait for the next tick. */
+/* Counts a response packet of 'qp'.  Returns false if the packet has to wait
+ * for the next tick. */
 bool
 flow_take_response(struct qp *qp)
 {
-    struct rc_flow *flow = flow_of(qp);
+    struct congestion *c = &flow_of(qp)->congestion;
 
-    if (flow->n_responses >= flow->window) {
+    if (!c->n_sent) {
         tap_start_timers(qp_lane(qp));
-        return false;
     }
-    flow->n_responses++;
-    return true;
+    return congestion_take(c);
 }
 
-/* A tick in which a window of responses has drawn no CNP widens the window. */
 static void
 begin_tick(struct qp *qp)
 {
-    struct rc_flow *flow = flow_of(qp);
+    struct congestion *c = &flow_of(qp)->congestion;
+    bool was_paced = c->budget != 0;
 
-    if (!flow->is_cut && flow->n_responses >= flow->window) {
-        set_window(flow, flow->window + MIN_WINDOW);
-    }
-    flow->is_paced = flow->window < MAX_WINDOW;
-    flow->is_cut = false;
-    flow->n_responses = 0;
-    if (qp->resp.n_replies) {
+    congestion_tick(c);
+    if (was_paced && qp->resp.n_replies) {
         reply_run(qp, NULL);
     }
 }
@@ -407,7 +397,7 @@ flow_run_timer(struct qp *qp, uint64_t now_ns)
     const struct send_queue *sq = &qp->sq;
     struct rc_flow *flow = flow_of(qp);
 
-    if (flow->is_paced) {
+    if (flow->congestion.n_sent || flow->congestion.n_cnps) {
         begin_tick(qp);
     }
     leave_out_pacing(qp, now_ns);
@@ -433,5 +423,5 @@ flow_run_timer(struct qp *qp, uint64_t now_ns)
         retransmit(qp);
     }
     return (qp->type == QP_RC && reminder_run(qp, now_ns))
-           || sq->tail != sq->head || flow->n_responses;
+           || sq->tail != sq->head || flow->congestion.n_sent;
 }

@@ -22,6 +22,7 @@
  * and goes to its source address. */
 
 #include "rc/black-hole.h"
+#include "rc/congestion.h"
 #include "rc/reminder.h"
 #include "transport/packet.h"
 
@@ -43,12 +44,8 @@ struct rc_flow {
     struct reminder reminder;   /* The responder's timer. */
     struct black_hole black_hole;       /* Signs of too small an MTU. */
 
-    /* Congestion.  Responses have no ACKs, so from a CNP on until the window
-     * has recovered, the QP sends a window of them in each tick. */
-    bool is_paced;              /* Within that time. */
-    bool is_cut;                /* A CNP has cut the window in this tick. */
-    uint32_t cut_psn;           /* The first PSN that was sent after that. */
-    uint32_t n_responses;       /* Packets of this tick, while 'is_paced'. */
+    struct congestion congestion;       /* The pace of responses. */
+    uint32_t least_window;      /* That the CNPs of this tick leave. */
 
     /* The requester's timer. */
     uint64_t started_ns;        /* When it began to run; 0: it is stopped. */

@@ -614,7 +614,7 @@ reply_run(struct qp *qp, struct cq_poller *poller)
         return;
     }
     while (qp->resp.n_replies && !turn_is_over(turn) && !error) {
-        if (PV_UNLIKELY(qp_rc(qp)->flow.is_paced) && !flow_take_response(qp)) {
+        if (PV_UNLIKELY(lane_packets(lane)) && !flow_take_response(qp)) {
             turn_leave(turn);
             return;
         }

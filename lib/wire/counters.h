@@ -90,7 +90,7 @@ enum counters_roce {
     ROCE_TX_REMINDERS,          /* Sequence NAKs sent after a silence. */
     ROCE_TX_BATCHES,            /* Writes of several packets. */
     ROCE_TX_BATCH_ERRORS,       /* Such writes that the kernel refused. */
-    ROCE_SLOWDOWNS,             /* CNPs that have halved a window. */
+    ROCE_SLOWDOWNS,             /* Ticks in which a QP had a CNP. */
     N_ROCE_COUNTERS
 };
 

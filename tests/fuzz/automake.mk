@@ -12,6 +12,7 @@ FUZZERS = \
 	tests/fuzz/fuzz-domain \
 	tests/fuzz/fuzz-far \
 	tests/fuzz/fuzz-frames \
+	tests/fuzz/fuzz-gateway \
 	tests/fuzz/fuzz-greeting \
 	tests/fuzz/fuzz-memcpy \
 	tests/fuzz/fuzz-nic \
@@ -77,6 +78,12 @@ tests_fuzz_fuzz_frames_CPPFLAGS = $(FUZZ_CORE_INCLUDES)
 tests_fuzz_fuzz_frames_LDFLAGS = $(FUZZER_LINK)
 tests_fuzz_fuzz_frames_LDADD = libpvrdma.la
 tests_fuzz_fuzz_frames_SOURCES = tests/fuzz/fuzz.h tests/fuzz/fuzz-frames.c
+
+tests_fuzz_fuzz_gateway_CPPFLAGS = $(FUZZ_CORE_INCLUDES) -I$(srcdir)/utilities
+tests_fuzz_fuzz_gateway_LDFLAGS = $(FUZZER_LINK)
+tests_fuzz_fuzz_gateway_SOURCES = tests/fuzz/fuzz-gateway.c \
+	tests/unit/gateway/queue-bed.c utilities/gateway/nvme.c \
+	utilities/gateway/queue.c
 
 tests_fuzz_fuzz_domain_CPPFLAGS = $(FUZZ_CORE_INCLUDES) -I$(srcdir)/utilities \
 	$(XML_CFLAGS)

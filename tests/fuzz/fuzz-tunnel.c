@@ -85,6 +85,12 @@ LLVMFuzzerInitialize(int *argc, char ***argv)
     return 0;
 }
 
+static bool
+is_delayed(const struct tunnel_purpose *purpose)
+{
+    return false;
+}
+
 static void
 run_agent(void)
 {
@@ -166,7 +172,8 @@ static void
 stream_begin(struct stream *s, struct conn *c, struct fuzz_input *in)
 {
     struct tunnel_purpose purpose = { .lane = s - streams,
-                                      .generation = fuzz_u8(in) };
+                                      .generation = fuzz_u8(in),
+                                      .is_delayed = is_delayed };
 
     for (size_t i = 0; i < N_CONNS; i++) {
         if (conns[i].stream == s && conns[i].dialed) {

@@ -27,6 +27,25 @@ tests_unit_test_cm_sums_LDADD = libpvrdma-base.la -lcunit
 tests_unit_test_cm_sums_SOURCES = tests/unit/cm/test-cm-sums.c
 endif
 
+if HAVE_CUNIT
+check_PROGRAMS += tests/unit/test-gateway
+TESTS += tests/unit/test-gateway
+tests_unit_test_gateway_CPPFLAGS = $(PV_CPPFLAGS) -I$(srcdir)/tests \
+	-I$(srcdir)/utilities
+tests_unit_test_gateway_LDADD = -lcunit
+tests_unit_test_gateway_SOURCES = \
+	tests/unit/gateway/queue-bed.c \
+	tests/unit/gateway/queue-bed.h \
+	tests/unit/gateway/test-gateway.c \
+	utilities/gateway/nvme.c \
+	utilities/gateway/queue.c
+
+check_PROGRAMS += tests/unit/test-congestion
+TESTS += tests/unit/test-congestion
+tests_unit_test_congestion_LDADD = libpvrdma.la -lcunit
+tests_unit_test_congestion_SOURCES = tests/unit/rc/test-congestion.c
+endif
+
 # The life cycle of a VM's device.
 if HAVE_CUNIT
 check_PROGRAMS += tests/unit/test-life-cycle

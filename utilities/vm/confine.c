@@ -312,7 +312,9 @@ allow_path(int ruleset, const char *path, uint64_t access)
 {
     const struct landlock_path_beneath_attr beneath = {
         .allowed_access = access,
-        .parent_fd = open(path, O_PATH | O_CLOEXEC),
+        /* Not open(), which a gateway's preloaded library redirects. */
+        .parent_fd = (int) syscall(SYS_openat, AT_FDCWD, path,
+                                   O_PATH | O_CLOEXEC),
     };
 
     if (beneath.parent_fd >= 0) {

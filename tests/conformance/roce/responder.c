@@ -213,7 +213,7 @@ test_responder_travels_within_messages(void)
     REQUIRE(conf_expect(peer.ep, 0, WC_SUCCESS));
 }
 
-/* From the least window on, 1000 packets take at least 14 ticks of 2 ms.  A
+/* From the least budget on, 1000 packets take at least 12 ticks of 2 ms.  A
  * slow machine can only lengthen that. */
 static void
 test_responder_slows_down(void)
@@ -229,8 +229,8 @@ test_responder_slows_down(void)
     REQUIRE(send_rdma(OP_READ, 0, key, 0, 1000 * MTU));
     REQUIRE(skip_to(OP_DATA_FIRST, 0));
     REQUIRE(skip_to(OP_DATA_LAST, 999) && got.tos % 4 == 2);
-    REQUIRE(clock_now_ns() - start_ns > 24 * CLOCK_NS_PER_MS);
-    REQUIRE(qp_rc(peer.qp)->flow.window > 16);  /* It has begun to recover. */
+    REQUIRE(clock_now_ns() - start_ns > 20 * CLOCK_NS_PER_MS);
+    REQUIRE(qp_rc(peer.qp)->flow.congestion.rate > 16); /* It recovers. */
 }
 
 CU_TestInfo responder_tests[] = {

@@ -18,7 +18,7 @@ from pathlib import Path
 sys.dont_write_bytecode = True
 sys.path.append(str(Path(__file__).resolve().parents[3] / 'utilities'))
 import id_tables  # noqa: E402
-from commands import appctl, ctl, on, stopped, wait_for  # noqa: E402
+from commands import appctl, ctl, on, stopped, vsctl, wait_for  # noqa: E402
 from ctl import refused, warned  # noqa: E402
 from far import ended, pid_of, restart, run_tests, stop  # noqa: E402
 from machines import fabric  # noqa: E402
@@ -120,6 +120,23 @@ def test_settings():
     ctl('apply -', data=text.replace('=nvme', '=NVMe'))
     assert ctl('export') == text
     ctl('native-del dvs0 192.0.2.60 -- native-del dvs0 192.0.2.60 7')
+
+
+def test_other_ways():
+    """The prices of native mode and of path roce are named."""
+    ctl('--wait=hosts port-add dvs0 mover host=h1,h2 -- port-add dvs0 fixed '
+        'host=h1 -- native-add dvs0 192.0.2.60')
+    assert 'be migrated' in appctl('pvrdma/trace', 'fixed', '192.0.2.60')
+    warned('port-set dvs0 mover ids=native', 'cannot be migrated')
+    warned('port-set dvs0 fixed ids=native')
+
+    vsctl('--no-wait add-port dvs0 fake -- add-port dvs0 up '
+          '-- set Interface up type=roce')
+    wait_for('the NIC', lambda: '"fake"' in appctl('pvrdma/health'))
+    for driver in 'bnxt_en', 'mlx5_core':
+        fabric.put_fake('infiniband/fake0/device/uevent', 'DRIVER=' + driver)
+        said = on('h1', 'pvrdma-ctl', 'doctor', check=False)
+        assert ('keeps UDP port 4791' in said) == ('mlx5' in driver), said
 
 
 def test_data():

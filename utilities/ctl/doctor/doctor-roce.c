@@ -6,12 +6,14 @@
 
 #include <config.h>
 
+#include <glob.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/ovs-compat.h"
 #include "ctl/base/probe.h"
 #include "ctl/doctor/doctor.h"
+#include "sset.h"
 #include "util.h"
 
 /* A counter is reported if it exceeds this share of the packets. */
@@ -19,6 +21,62 @@
 
 /* The least link MTU at which a VM gets a path MTU of 4096. */
 #define FAST_MTU 4184
+
+static bool
+read_word(const char *path, char word[64])
+{
+    FILE *file = fopen(path, "re");
+    bool found = file && fscanf(file, "%63s", word) == 1;
+
+    if (file) {
+        fclose(file);
+    }
+    return found;
+}
+
+/* 'path' names the NIC of a GID of an RDMA device.  Stores that NIC, and
+ * returns true if the device is an mlx5. */
+static bool
+is_on_mlx5(const char *path, char nic[64])
+{
+    const char *ports = strstr(strstr(path, "/infiniband/"), "/ports/");
+    char *uevent = xasprintf("%.*s/device/uevent", (int) (ports - path), path);
+    char driver[64];
+    bool is_mlx5 = read_word(uevent, driver) && strstr(driver, "DRIVER=mlx5");
+
+    free(uevent);
+    return is_mlx5 && read_word(path, nic);
+}
+
+/* An mlx5 has GIDs as long as its RoCE is on. */
+static void
+check_nics(struct doctor *doctor, const char *bridge)
+{
+    const struct json *nics = probe_get(doctor->health, "nics", JSON_OBJECT);
+    const char *sysfs = getenv("PVRDMA_SYSFS");
+    char *pattern = xasprintf("%s/class/infiniband/*/ports/*/gid_attrs/ndevs/"
+                              "[0-9]", sysfs ? sysfs : "/sys");
+    struct sset seen = SSET_INITIALIZER(&seen);
+    glob_t files = { 0 };
+    char nic[64];
+
+    glob(pattern, 0, NULL, &files);
+    for (size_t i = 0; i < files.gl_pathc; i++) {
+        if (is_on_mlx5(files.gl_pathv[i], nic) && sset_add(&seen, nic)
+            && !strcmp(probe_get_string(nics, nic), bridge)) {
+            doctor_report(doctor, DOCTOR_WARN, "roce",
+                          "make it an uplink of type=hca and admit arrays "
+                          "with protocol=nvme, or turn its enable_roce off "
+                          "with devlink",
+                          "%s of bridge %s is an mlx5 with RoCE on, which "
+                          "keeps UDP port 4791, so path roce receives nothing "
+                          "by it", nic, bridge);
+        }
+    }
+    globfree(&files);
+    sset_destroy(&seen);
+    free(pattern);
+}
 
 /* Checks an uplink of type roce, which the agent shows as 'uplink'. */
 void
@@ -37,6 +95,7 @@ doctor_check_roce_uplink(struct doctor *doctor, const struct json *uplink)
         doctor_report(doctor, DOCTOR_OK, "uplink", NULL,
                       "%s is up, for path roce with MTU %lld", name,
                       probe_get_integer(uplink, "mtu"));
+        check_nics(doctor, probe_get_string(uplink, "bridge"));
     }
 }
 

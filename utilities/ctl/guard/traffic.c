@@ -13,6 +13,7 @@
 #include <string.h>
 
 #include "common/peer-list.h"
+#include "common/port-options.h"
 #include "common/value.h"
 #include "ctl/base/warnings.h"
 #include "ctl/db/pvctl.h"
@@ -314,6 +315,19 @@ check_reach(struct change *c, const struct port_state *port)
     }
 }
 
+/* A port with several hosts has a VM that is meant to move. */
+static void
+check_mobility(struct change *c, const struct port_state *old,
+               const struct port_state *new)
+{
+    if (has_option(new, "ids", "native") && !has_option(old, "ids", "native")
+        && pvctl_port_find(c->new->name, new->name)->n_hosts > 1) {
+        change_warn(c, PORT_STATE_FMT": with ids=native "PORT_NATIVE_PRICE
+                    "; an NVMe array needs only protocol=nvme",
+                    PORT_STATE_ARGS(new));
+    }
+}
+
 void
 traffic_check(struct change *c)
 {
@@ -323,6 +337,7 @@ traffic_check(struct change *c)
         const struct port_state *old = node->data;
         const struct port_state *new = get_new(c, old);
 
+        check_mobility(c, old, new);
         if (old->in_use && !old->is_gateway && !check_place(c, old, new)
             && !check_addresses(c, old, new)) {
             check_reach(c, old);

@@ -18,6 +18,7 @@
 #include "agent/port/session.h"
 #include "agent/report/gateway-report.h"
 #include "agent/report/report-private.h"
+#include "agent/uplink/taps.h"
 #include "agent/uplink/uplinks.h"
 #include "common/appctl.h"
 #include "timeval.h"
@@ -134,6 +135,7 @@ run_health(struct unixctl_conn *conn, int argc OVS_UNUSED,
     json_object_put(json, "hosts", hosts_to_json());
     json_object_put(json, "native", native);
     json_object_put(json, "natives_admitted", admitted);
+    json_object_put(json, "nics", taps_report_nics());
     json_object_put(json, "pinning", pinning);
     json_object_put(json, "copying", copying);
     json_object_put(json, "uplink_peers", uplink_proof_report());

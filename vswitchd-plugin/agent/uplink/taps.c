@@ -12,6 +12,7 @@
 #include <unistd.h>
 
 #include "common/roce-options.h"
+#include "openvswitch/json.h"
 #include "openvswitch/poll-loop.h"
 #include "openvswitch/shash.h"
 #include "openvswitch/vlog.h"
@@ -212,6 +213,33 @@ find_mtus(const struct ovsrec_bridge *br)
         }
     }
     return mtus;
+}
+
+static void
+put_nics(struct json *object, const struct ovsrec_bridge *br)
+{
+    for (size_t i = 0; i < br->n_ports; i++) {
+        for (size_t j = 0; j < br->ports[i]->n_interfaces; j++) {
+            const struct ovsrec_interface *iface = br->ports[i]->interfaces[j];
+
+            if (!iface->type[0] || !strcmp(iface->type, "system")) {
+                json_object_put_string(object, iface->name, br->name);
+            }
+        }
+    }
+}
+
+/* Returns an object with the bridge of each device of the kernel. */
+struct json *
+taps_report_nics(void)
+{
+    struct json *object = json_object_create();
+    const struct ovsrec_bridge *br = NULL;
+
+    OVSREC_BRIDGE_FOR_EACH (br, idl) {
+        put_nics(object, br);
+    }
+    return object;
 }
 
 /* A bridge's internal ports take its least MTU, which a tap must not lower. */

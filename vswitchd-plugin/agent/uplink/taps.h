@@ -51,5 +51,6 @@ const struct tap *taps_lookup(const uint8_t id[TAP_ID_SIZE]);
 bool taps_adopt(const uint8_t id[TAP_ID_SIZE], int fd);
 bool taps_run(void);
 void taps_wait(void);
+struct json *taps_report_nics(void);
 
 #endif /* agent/uplink/taps.h */

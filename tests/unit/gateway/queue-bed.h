@@ -1,0 +1,50 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#ifndef UNIT_GATEWAY_QUEUE_BED_H
+#define UNIT_GATEWAY_QUEUE_BED_H 1
+
+/* A guest, an array and their QPs around one queue of a gateway, for its unit
+ * test and its fuzzer.  The bed aborts if the queue overruns a work queue,
+ * changes a command or their order, gives two commands one page, passes a
+ * command without a lease, or gives the guest another command's data. */
+
+#include "gateway/queue.h"
+
+#define BED_DEPTH 8
+#define BED_RING 64
+
+struct bed_fifo {
+    struct { struct queue_work work; uint64_t posted_ns; } items[BED_RING];
+    unsigned int head, tail;
+};
+
+/* A command that the array has. */
+struct bed_held {
+    uint8_t command[64];
+    uint8_t *data;
+    uint32_t size;
+};
+
+extern struct bed {
+    struct queue *queue;
+    const char *violation;      /* After it, all steps do nothing. */
+    uint64_t now_ns;
+    uint64_t proven_ns;         /* The guest has answered a request of then. */
+    struct bed_fifo capsules, to_guest, replies, to_array;
+    uint8_t sent[BED_RING][64]; /* The guest's commands. */
+    unsigned int n_sent, n_passed, n_stored, n_responses;
+    uint32_t passed_size;       /* Of the last capsule. */
+    struct bed_held held[BED_DEPTH];
+    unsigned int n_held;
+} bed;
+
+void bed_start(void);
+void bed_send(const uint8_t command[64], uint32_t size);
+bool bed_run_guest(void);
+bool bed_run_array(void);
+void bed_reply(unsigned int held, uint16_t status, bool writes);
+void bed_reply_raw(uint16_t id, uint16_t status, uint32_t size);
+void bed_settle(void);
+
+#endif /* unit/gateway/queue-bed.h */

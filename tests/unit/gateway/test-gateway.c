@@ -1,0 +1,182 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+
+/* The queue of an NVMe gateway, and its decoders. */
+
+#include <string.h>
+
+#include <CUnit/Basic.h>
+
+#include "support/cunit-run.h"
+#include "unit/gateway/queue-bed.h"
+
+enum { WRITE = 1, READ = 2, COMPARE = 5, IDENTIFY = 6, EVENT = 12 };
+enum { FIRST = 1 << 8, SECOND = 2 << 8, FABRICS = 0x7f };
+enum { INLINE = 1, LIST = 0x31, KEYED = 0x4f, FAILED = 4, MOST = 512 << 10 };
+
+/* Byte 4 has the id too, as the type of a fabrics command. */
+static void
+send_as(uint8_t type, uint16_t opcode, uint8_t id, uint32_t size)
+{
+    const uint8_t command[64] = {
+        opcode, opcode >> 8, id, 0, id, [32] = size, size >> 8, size >> 16,
+        [39] = type, 1,
+    };
+
+    bed_send(command, type == INLINE ? 64 + size : 80);
+    bed_settle();
+}
+
+static void
+send_keyed(uint16_t opcode, uint8_t id, uint32_t size)
+{
+    send_as(KEYED, opcode, id, size);
+}
+
+static void
+reply(unsigned int held, uint16_t status, bool writes)
+{
+    bed_reply(held, status, writes);
+    bed_settle();
+}
+
+static void
+test_gateway_passes_all_kinds(void)
+{
+    const uint8_t authentication_send = 5, authentication_receive = 6;
+
+    bed_start();
+    send_keyed(EVENT, 1, 0);
+    send_as(INLINE, WRITE, 2, 16384);
+    CU_ASSERT(bed.passed_size == 64 + 16384);
+    send_keyed(FABRICS, authentication_send, 100);
+    send_keyed(FABRICS, authentication_receive, 4096);
+    reply(3, 0, true);
+    CU_ASSERT(bed.n_stored == 1);
+    reply(2, 0, false);
+    reply(1, 0, false);
+    reply(0, 0, false);
+    CU_ASSERT(!bed.violation && bed.n_responses == 4 && bed.n_stored == 1);
+}
+
+static void
+test_gateway_gives_no_earlier_data(void)
+{
+    bed_start();
+    for (int id = 0; id < 3; id++) {
+        send_keyed(READ, id, 65536);
+        reply(0, id == 2 ? FAILED : 0, id != 1);
+    }
+    CU_ASSERT(bed.n_responses == 3 && bed.n_stored == 2);
+}
+
+static void
+test_gateway_waits_for_its_pool(void)
+{
+    bed_start();
+    for (int id = 0; id < BED_DEPTH; id++) {
+        send_keyed(id % 2 ? READ : WRITE, id, MOST);
+    }
+    for (int left = BED_DEPTH; left > 1; left--) {
+        CU_ASSERT(bed.n_held == 2);
+        reply(0, 0, true);
+    }
+    CU_ASSERT(!bed.violation && bed.n_passed == BED_DEPTH);
+}
+
+/* In the middle of the pool, the first would leave no room for the second. */
+static void
+test_gateway_keeps_fused_commands_together(void)
+{
+    bed_start();
+    send_keyed(READ, 1, 4096);
+    send_keyed(COMPARE | FIRST, 2, MOST);
+    send_keyed(WRITE | SECOND, 3, MOST);
+    reply(0, 0, true);
+    CU_ASSERT(bed.n_held == 2);
+}
+
+static void
+test_gateway_passes_no_late_write(void)
+{
+    const uint8_t write[64] = { WRITE, [39] = INLINE };
+
+    bed_start();
+    send_keyed(READ, 1, 4096);
+    bed.now_ns += QUEUE_LEASE_NS;
+    bed_send(write, 4096);
+    bed.now_ns += QUEUE_LEASE_NS;
+    CU_ASSERT(bed_run_guest() && bed.n_passed == 1);    /* An old answer. */
+    CU_ASSERT(bed_run_guest() && bed.n_passed == 2);
+}
+
+static void
+test_gateway_lowers_limits(void)
+{
+    static const struct { uint8_t mdts, ioccsz, new_mdts, new_ioccsz; } all[]
+        = { { 0, 5, 7, 4 }, { 8, 4, 7, 4 }, { 5, 1, 5, 1 } };
+    uint8_t too_short[4096] = { 0 };
+
+    bed_start();
+    for (size_t i = 0; i < sizeof all / sizeof *all; i++) {
+        send_keyed(IDENTIFY, 1, 4096);
+
+        uint8_t *data = bed.held[0].data;
+        data[77] = all[i].mdts;
+        data[1793] = all[i].ioccsz;
+        data[1803] = 16;
+        reply(0, 0, true);
+        CU_ASSERT(data[77] == all[i].new_mdts && data[1803] == 1
+                  && data[1793] == all[i].new_ioccsz);
+    }
+    nvme_limit_controller(too_short, 1803);
+    CU_ASSERT(!too_short[1803]);
+}
+
+static void
+test_gateway_refuses(void)
+{
+    struct nvme_request request;
+
+    CU_ASSERT(nvme_decode_request((uint8_t[76]) { [6] = 31 }, 75, &request));
+    CU_ASSERT(nvme_decode_request((uint8_t[76]) { 1, [6] = 31 }, 76,
+                                  &request));
+    for (int fault = 0; fault < 6; fault++) {
+        bed_start();
+        send_as(fault == 5 ? LIST : KEYED, READ, 1, MOST + (fault == 4));
+        CU_ASSERT(!bed.violation && !bed.held[0].size == (fault >= 4));
+        if (!fault) {
+            bed_send((uint8_t[64]) { READ }, 63);
+        } else if (fault == 1) {
+            send_keyed(READ, 1, 0);
+        } else {
+            bed_reply_raw(fault == 2 ? 257 : 1, 0, fault == 3 ? 15 : 16);
+        }
+        CU_ASSERT(bed.violation && bed.to_guest.head == bed.to_guest.tail);
+    }
+}
+
+int
+main(void)
+{
+    CU_TestInfo tests[] = {
+        { "all kinds", test_gateway_passes_all_kinds },
+        { "no earlier data", test_gateway_gives_no_earlier_data },
+        { "a full pool", test_gateway_waits_for_its_pool },
+        { "fused commands", test_gateway_keeps_fused_commands_together },
+        { "no late write", test_gateway_passes_no_late_write },
+        { "limits", test_gateway_lowers_limits },
+        { "refusals", test_gateway_refuses },
+        CU_TEST_INFO_NULL,
+    };
+    CU_SuiteInfo suites[] = {
+        { "gateway", NULL, NULL, NULL, NULL, tests },
+        CU_SUITE_INFO_NULL,
+    };
+
+    if (CU_initialize_registry() || CU_register_suites(suites)) {
+        return 99;
+    }
+    return cunit_run();
+}
