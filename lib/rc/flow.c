@@ -294,8 +294,8 @@ flow_receive(struct qp *qp, struct transport_rx *rx, struct cq_poller *poller)
 
 /* Congestion. */
 
-/* Handles the CNP at the head of the lane of 'qp', which may be NULL.  The CNPs
- * of a tick take at most half of the window. */
+/* Handles the CNP at the head of the lane of 'qp', which may be NULL.  The
+ * CNPs of a tick take at most half of the window. */
 void
 flow_receive_cnp(struct qp *qp, const struct packet_flow *from)
 {

@@ -27,6 +27,7 @@ def admitted(bed, *more):
     prepare(bed)
     nvmet.start(array)
     host.run('modprobe rdma_ucm')
+    was_admitted = array.address in host.run(on_host('pvrdma-ctl native-list'))
     for address in array.address, *more:
         host.run(on_host('pvrdma-ctl --wait=hosts --may-exist native-add dvs0 '
                          f'{address} protocol=nvme'))
@@ -35,6 +36,8 @@ def admitted(bed, *more):
     finally:
         for address in array.address, *more:
             host.run(on_host(f'pvrdma-ctl native-del dvs0 {address}'))
+        if was_admitted:
+            host.run(on_host(f'pvrdma-ctl native-add dvs0 {array.address}'))
     host.until('! grep -s "(ovs-pvrdma-nvme) [^Z]" /proc/[0-9]*/stat | grep .')
 
 

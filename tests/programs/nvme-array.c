@@ -8,7 +8,7 @@
  *
  * It serves the file DISK at port 4420, and answers all commands with success.
  * Without DISK it moves no data, and so takes almost no time.  It refuses
- * queues of more than DEPTH entries. */
+ * queues of more than N_ENTRIES entries. */
 
 #include <arpa/inet.h>
 #include <fcntl.h>
@@ -19,7 +19,7 @@
 
 #include "scale/scale.h"
 
-enum { DEPTH = 32, DISK_SIZE = 512 << 10, BLOCK = 512 };
+enum { N_ENTRIES = 32, DISK_SIZE = 512 << 10, BLOCK = 512 };
 enum { WRITE = 1, READ = 2, INLINE = 1, BAD_QUEUE_SIZE = 4 };
 
 struct __attribute__((packed)) capsule {
@@ -38,7 +38,7 @@ struct __attribute__((packed)) capsule {
 struct queue {
     struct rdma_cm_id *id;
     struct ibv_mr *mr, *data_mr;
-    struct capsule capsules[2 * DEPTH];
+    struct capsule capsules[2 * N_ENTRIES];
     uint8_t data[DISK_SIZE];
 };
 
@@ -91,7 +91,7 @@ serve(void *q_)
          n++) {
         struct capsule *c = (struct capsule *) (uintptr_t) wc.wr_id;
         bool is_io = disk && (c->opcode == READ || c->opcode == WRITE);
-        int flags = n % DEPTH ? 0 : IBV_SEND_SIGNALED;
+        int flags = n % N_ENTRIES ? 0 : IBV_SEND_SIGNALED;
 
         c->response[0] = 1;     /* The controller's id, or its readiness. */
         c->response[6] = c->id;
@@ -108,13 +108,14 @@ serve(void *q_)
 static void
 accept_queue(struct rdma_cm_id *id)
 {
-    const uint8_t reply[32] = { [2] = DEPTH };
+    const uint8_t reply[32] = { [2] = N_ENTRIES };
     struct rdma_conn_param param = {
         .private_data = reply, .private_data_len = sizeof reply,
         .initiator_depth = 1, .rnr_retry_count = 7,
     };
     struct ibv_qp_init_attr init = {
-        .qp_type = IBV_QPT_RC, .cap = { 2 * DEPTH, 2 * DEPTH, 1, 1, 0 },
+        .qp_type = IBV_QPT_RC,
+        .cap = { 2 * N_ENTRIES, 2 * N_ENTRIES, 1, 1, 0 },
     };
     struct queue *q = calloc(1, sizeof *q);
     pthread_t thread;
@@ -124,7 +125,7 @@ accept_queue(struct rdma_cm_id *id)
     q->mr = rdma_reg_msgs(id, q->capsules, sizeof q->capsules);
     q->data_mr = rdma_reg_msgs(id, q->data, sizeof q->data);
     CHECK(q->mr && q->data_mr);
-    for (int i = 0; i < 2 * DEPTH; i++) {
+    for (int i = 0; i < 2 * N_ENTRIES; i++) {
         CHECK(await_capsule(q, &q->capsules[i]));
     }
     rdma_accept(id, &param);
@@ -157,7 +158,7 @@ main(int argc, char *argv[])
         const uint8_t *request = event->param.conn.private_data;
 
         if (event->event == RDMA_CM_EVENT_CONNECT_REQUEST) {
-            if (request[6] < DEPTH && !request[7]) {
+            if (request[6] < N_ENTRIES && !request[7]) {
                 accept_queue(event->id);
             } else {
                 rdma_reject(event->id, (uint8_t[]) { 0, 0, BAD_QUEUE_SIZE, 0 },

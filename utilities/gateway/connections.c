@@ -41,7 +41,7 @@ static const struct gateway_config *config;
 static struct gateway_status status;
 
 #define FOR_EACH_CONNECTION(C)                                              \
-    for (struct connection *C = connections;                                \
+    for (struct connection *(C) = connections;                              \
          (C) < &connections[n_initialized]; (C)++)                          \
         if ((C)->link.guest.id)
 

@@ -113,8 +113,8 @@ def sample(column, kind):
         return (['map', [[key, sample(column, kind['value'])]]]
                 if 'value' in kind else key)
     if isinstance(kind, dict):
-        return kind['enum'][1][0] if 'enum' in kind else sample(column,
-                                                                kind['type'])
+        choices = kind.get('enum') or sample(column, kind['type'])
+        return choices[1][0] if isinstance(choices, list) else choices
     if kind == 'string':
         return ('fd00::1' if 'gid' in column else 'h' if 'host' in column
                 else {'switch': 's', 'port_group': 'g', 'created_by': '',

@@ -104,7 +104,7 @@ def test_prerequisites() -> None:
 
     vsctl("remove", "Interface", "p1", "options", "ids")
     traces("options:ids=native")
-    finds("ok native p1: .* need options:ids=native")
+    finds("ok native p1: .* need protocol=nvme.* options:ids=native")
     assert vm.resolves(ARRAY)
 
     vsctl("set", "Interface", "p1", "options:hw-version=17")

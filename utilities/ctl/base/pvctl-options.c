@@ -69,7 +69,7 @@ Switches:\n\
   port-unset SWITCH PORT KEY...\n\
   port-del SWITCH PORT        delete a port\n\
   port-list [SWITCH]          list ports, and the hosts that have them\n\
-  native-add SWITCH GID [VLAN] [DESCRIPTION]\n\
+  native-add SWITCH GID [VLAN] [DESCRIPTION] [protocol=nvme]\n\
                               declare an RDMA device that is no port\n\
   native-del SWITCH GID [VLAN]\n\
                               delete it\n\

@@ -292,7 +292,8 @@ cmd_uplink_list(struct ctl_context *ctx)
 
 const struct ctl_command_syntax pvctl_host_commands[] = {
     { "host-list", 0, 0, "", pre_host_list, cmd_host_list, NULL, "", RO },
-    { "host-drain", 1, 1, "HOST", pre_host_list, cmd_host_drain, NULL, "", RW },
+    { "host-drain", 1, 1, "HOST", pre_host_list, cmd_host_drain, NULL, "",
+      RW },
     { "host-undrain", 1, 1, "HOST", pre_host, cmd_host_undrain, NULL, "",
       RW },
     { "host-del", 1, 1, "HOST", pre_host_del, cmd_host_del, NULL,

@@ -204,13 +204,14 @@ path_uplink_find_gid(const struct path_uplink *uplink,
 static int
 rate_source(const uint8_t source[16], const uint8_t array[16])
 {
-    enum hca_fabric fabric = hca_fabric_of(HCA_LINK_ETHERNET, array);
-    int n = 0, most = fabric == HCA_FABRIC_IPV4 ? 96 + 24 : 64;
+    static const uint8_t ipv4[12] = { [10] = 0xff, [11] = 0xff };
+    bool is_ipv4 = !memcmp(array, ipv4, sizeof ipv4);
+    int n = 0, most = is_ipv4 ? 96 + 24 : 64;
 
     while (n < most && !((source[n / 8] ^ array[n / 8]) & 0x80 >> n % 8)) {
         n++;
     }
-    return fabric == hca_fabric_of(HCA_LINK_ETHERNET, source)
+    return is_ipv4 == !memcmp(source, ipv4, sizeof ipv4)
            && source[0] != 0xfe ? n : -1;
 }
 
