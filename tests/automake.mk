@@ -205,6 +205,7 @@ GUESTS = \
 	tests/array/run \
 	tests/guests/cases.py \
 	tests/guests/changes.py \
+	tests/guests/containers.py \
 	tests/guests/gateway.py \
 	tests/guests/hardware.py \
 	tests/guests/host.py \

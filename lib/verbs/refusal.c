@@ -50,12 +50,19 @@ refusal_report(struct device *device, enum counters_refusal kind,
     }
 }
 
+/* Whether the front end passes on what refusal_set_hca_problem() gets. */
+bool
+refusal_hears_hca_problems(const struct device *device)
+{
+    return device->ops && device->ops->hca_problem;
+}
+
 /* Tells the front end what keeps the endpoint from using the HCA fully.  An
  * empty 'text' withdraws that. */
 void
 refusal_set_hca_problem(struct device *device, const char *text)
 {
-    if (device->ops && device->ops->hca_problem) {
+    if (refusal_hears_hca_problems(device)) {
         device->ops->hca_problem(device->aux, text);
     }
 }

@@ -13,6 +13,8 @@
  *
  * Thread-safety: any thread, with any lock held. */
 
+#include <stdbool.h>
+
 #include "wire/counters.h"
 
 struct device;
@@ -30,6 +32,7 @@ void refusal_report_resource(struct device *, const char *action, int error);
 void refusal_count(struct device *, enum counters_refusal);
 void refusal_report_lease(struct device *, uint32_t kind, int error);
 void refusal_report_path(struct device *, const char *reason);
+bool refusal_hears_hca_problems(const struct device *);
 void refusal_set_hca_problem(struct device *, const char *text);
 void refusal_set_page(struct device *, struct counters_head *);
 

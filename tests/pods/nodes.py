@@ -10,7 +10,7 @@ import signal
 import subprocess
 import urllib.request
 
-from bed import is_refused, ports
+from bed import is_refused, ports, wait_described
 from machines import output, wait_for
 from machines.kubernetes.cluster import SYSTEM, create, get, kubectl
 from machines.kubernetes.node import GATEWAY, child_of
@@ -54,6 +54,15 @@ def test_settings(bed):
         f'http://{bed.nodes[0].address}:7473/metrics', timeout=60).read()
     want(f'namespace="{a.namespace}",pod="a"}} 1000000000\n' in text.decode(),
          text)
+
+
+@case('uplink', 'pods - without the granted adapter they take tcp')
+def test_uplink(bed):
+    """The nodes have no adapter, and cannot make device files."""
+    with bed.configured(uplink='mlx5_0', uplink_namespaces='tenant*'):
+        a, b = bed.pair()
+        rping(a, b)
+        wait_described(a, 'the pod takes path tcp: the uplink is down')
 
 
 @case('reboot', 'pods - a node reboots')

@@ -11,6 +11,7 @@ utilities_pvrdma_port_limits_LDADD = libpvrdma-settings.la \
 kubernetes_modules = \
 	utilities/kubernetes/pvrdma_kubernetes/__init__.py \
 	utilities/kubernetes/pvrdma_kubernetes/__main__.py \
+	utilities/kubernetes/pvrdma_kubernetes/adapter.py \
 	utilities/kubernetes/pvrdma_kubernetes/agent.py \
 	utilities/kubernetes/pvrdma_kubernetes/api.py \
 	utilities/kubernetes/pvrdma_kubernetes/daemons.py \

@@ -292,8 +292,9 @@ spec:
         securityContext:
           allowPrivilegeEscalation: false
           readOnlyRootFilesystem: true
-          # A node's own Open vSwitch may run as another user.
-          capabilities: {drop: [ALL], add: [DAC_OVERRIDE, SYS_RESOURCE]}
+          # A node's own Open vSwitch may run as another user.  MKNOD makes
+          # the adapter's file for the pods of "uplink-namespaces".
+          capabilities: {drop: [ALL], add: [DAC_OVERRIDE, MKNOD, SYS_RESOURCE]}
         volumeMounts:
         - *token
         - {name: keys, mountPath: /etc/pvrdma, readOnly: true}

@@ -39,9 +39,10 @@ main(int argc, char *argv[])
                "\"max-qp\": %"PRIu32", \"max-cq\": %"PRIu32", "
                "\"max-mr\": %"PRIu32", \"max-channels\": %"PRIu32", "
                "\"max-shm\": %"PRIu64", \"calls-per-second\": %"PRIu32", "
-               "\"fail-fast\": %d}\n",
+               "\"max-pinned\": %"PRIu64", \"fail-fast\": %d}\n",
                o.max_rate, o.max_sessions, o.max_qp, o.max_cq, o.max_mr,
-               o.max_channels, o.max_shm, o.calls_per_second, o.fail_fast);
+               o.max_channels, o.max_shm, o.calls_per_second, o.max_pinned,
+               o.fail_fast);
     }
     free(error);
     port_options_uninit(&o);

@@ -138,6 +138,7 @@ int shadow_link_get(struct device *, const char *name, unsigned int port,
                     int gid_index, struct shadow_link **);
 void shadow_report_open(struct device *, const char name[PORT_MSG_NAME_SIZE],
                         int error);
+void shadow_report_fallback(struct device *, int error);
 void shadow_link_put(struct shadow_link *);
 int shadow_pd_find(struct pd *, struct shadow_link *, struct shadow_pd **);
 int shadow_pd_get(struct pd *, struct shadow_link *, struct hca_pd **);

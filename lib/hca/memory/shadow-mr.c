@@ -14,6 +14,7 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
+#include "base/complain.h"
 #include "hca/memory/shadow-bus.h"
 #include "hca/memory/shadow-fast.h"
 #include "hca/memory/shadow-map.h"
@@ -70,6 +71,22 @@ shadow_report_open(struct device *device, const char name[PORT_MSG_NAME_SIZE],
              "process open /dev/infiniband/uverbs*", PORT_MSG_NAME_SIZE, name,
              strerror(error));
     refusal_set_hca_problem(device, text);
+    if (!refusal_hears_hca_problems(device)) {
+        complain(device->attr.port, "%s", text);
+    }
+}
+
+/* Tells a program why a QP between ports does without the HCA, if the HCA's
+ * 'error' has a remedy.  A VM's device has its own reports. */
+void
+shadow_report_fallback(struct device *device, int error)
+{
+    if (!refusal_hears_hca_problems(device)
+        && (error == ENOMEM || error == EPERM)) {
+        complain(device->attr.port, "cannot pin memory for the HCA, so QPs "
+                 "take path tcp; raise \"ulimit -l\" or add the capability "
+                 "IPC_LOCK, and see the port's max-pinned");
+    }
 }
 
 /* Takes 's' out of its region's list. */

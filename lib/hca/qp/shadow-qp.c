@@ -786,6 +786,10 @@ shadow_tell_failed(struct device *device, const struct qp *qp,
         .peer_qpn = qp->attr.dest_qpn, .state = PORT_HCA_QP_FAILED,
         .error = error,
     };
+
+    if (!channel->is_native) {
+        shadow_report_fallback(device, error);
+    }
     attach_notify(&device->attach, &msg.hdr, PORT_MSG_HCA_QP, sizeof msg);
     session_sent(device);
 }

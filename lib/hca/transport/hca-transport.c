@@ -372,6 +372,7 @@ handle_open(struct device *device, struct channel *channel,
 
     int error = make_objects(x, lane);
     if (error) {
+        shadow_report_fallback(x->device, error);
         fail(x, error);
         return;
     }

@@ -32,6 +32,7 @@ class Node:
         self.host = host
         self.running = []
         self.policies = {}
+        self.settings = {}
         self.address_lists = {}
         self.slots = Path(f'slots-{host}').absolute()
         self.rundir = Path(rundir(host))
@@ -42,7 +43,8 @@ class Node:
         return ports.Ports(agent.Agent(self.rundir, 'dvs0'), self,
                            tenants.default_limits(), namespaces.copy,
                            pods.copy, self.slots, self.rundir,
-                           peers.Rules(isolates=True), self.policies.copy)
+                           peers.Rules(isolates=True), self.policies.copy,
+                           **self.settings)
 
     def sandboxes(self):
         return self.running
@@ -214,6 +216,45 @@ def test_peers():
           host='h2')
     await_verdict('no path')
     one.end_all()
+
+
+def test_adapter():
+    """The device hca1 has the number of /dev/null, and hca2 is no uplink."""
+    def notices():
+        return {sandbox.namespace: notice.message for sandbox, found
+                in one.plugin.reconcile() for notice in found}
+
+    def devices(slot):
+        return {path.name: (path.stat().st_rdev, path.stat().st_mode)
+                for path in Path('slots-h1-devices', slot).iterdir()}
+
+    def is_trusted(port):
+        return 'hca=trusted' in vsctl('get', 'Interface', port, 'options')
+
+    one.settings = {'uplink_namespaces': ['bl*']}
+    blue = one.start('0', 'blue/a', '10.1.0.1')
+    assert 'has no uplink' in notices()['blue'] and not devices('0')
+    for device, words in (('hca9', 'uplink is down'),
+                          ('hca1', "without the adapter's device")):
+        one.settings['uplink'] = {'device': device}
+        wait_for(words, lambda: words in notices()['blue'])
+    one.plugin.prepare('0', 'blue', 'a')
+    assert devices('0') == {'hca1': (os.makedev(1, 3), 0o20666)}
+
+    wish = {'ovs-pvrdma/hca': 'trusted'}
+    with refused("'hca' is not a limit"):
+        one.start('1', 'red/greedy', '10.1.0.3', annotations=wish)
+    red = one.start('1', 'red/a', '10.1.0.2')
+    assert not notices() and not devices('1')
+    namespaces['red'] = {'labels': wish}
+    assert 'not a limit' in notices()['red']
+    assert is_trusted(blue) and not is_trusted(red)
+    namespaces['red'] = {}
+
+    one.settings = {}
+    assert 'keeps the device' in notices()['blue'] and not is_trusted(blue)
+    one.end_all()
+    assert not devices('0')
 
 
 def test_environment():

@@ -175,10 +175,14 @@ def test_settings():
         'direct-streams': 'Off', 'network': '10.1.0.0/16, fd00::/64',
         'pod-networks': 'None', 'runtime-socket': 'unix:///var/run/a.sock',
         'preload': 'env', 'grants': 'a: vm1', 'network-policy': 'Isolate',
+        'uplink': '10.9.0.0/16', 'uplink-namespaces': 'ml,\nteam-*',
     }) == settings.Settings(
         ['ssl:10.0.0.1:6646', 'ssl:[fd00::1]:1'], 'k8s', 20, 7473,
         DEFAULTS | {'max-rate': GIGA}, 'false', ['10.1.0.0/16', 'fd00::/64'],
-        [], '/run/a.sock', True, [(['a'], ['port/vm1'])], True)
+        [], '/run/a.sock', True, [(['a'], ['port/vm1'])], True,
+        {'address': '10.9.0.0/16'}, ['ml', 'team-*'])
+    assert [settings.parse({'uplink': text}).uplink for text in (
+        'Off', 'Auto', 'mlx5_0')] == [None, {}, {'device': 'mlx5_0'}]
     for key, text in (('databse', ''), ('database', '10.0.0.1'),
                       ('switch', 'a b'), ('metrics-port', '80'),
                       ('metrics-port', 'yes'), ('max-qp', 'many'),
@@ -186,6 +190,7 @@ def test_settings():
                       ('pod-networks', '10/8'), ('preload', 'yes'),
                       ('runtime-socket', '/run/../opt/a.sock'),
                       ('grants', 'port/vm1'), ('grants', 'a: namespace/b'),
+                      ('uplink', 'a b'), ('uplink-namespaces', 'ml: yes'),
                       ('network-policy', 'enforce')):
         with refused(key):
             settings.parse({key: text})

@@ -4,7 +4,7 @@
 import json
 import time
 from pathlib import Path
-from typing import Mapping, NamedTuple
+from typing import Mapping, NamedTuple, Optional
 
 from . import Json, Problem, run
 from .tenants import FAIL_FAST, Limits, default_limits
@@ -12,6 +12,8 @@ from .tenants import FAIL_FAST, Limits, default_limits
 # In external_ids, with the format's version: the plugin has made this port.
 MARK = 'kubernetes-port'
 VERSION = '1'
+
+UPLINK = 'pods-uplink'
 
 # The kubelet gives the plugin 30 s for a container.
 WAIT_S = 15.0
@@ -26,6 +28,7 @@ class Port(NamedTuple):
 
     peers: str
     limits: Limits
+    has_adapter: bool = False
 
 
 def assign(column: str, values: Mapping[str, object]) -> list[str]:
@@ -39,6 +42,7 @@ def columns_of(port: Port) -> list[str]:
     options = {key: value for key, value in port.limits.items()
                if value or key != FAIL_FAST}
     return (assign('options', options)
+            + ['options:hca=trusted'] * port.has_adapter
             + assign('other_config', {'pvrdma-allowed-peers': port.peers}))
 
 
@@ -77,7 +81,8 @@ class Agent:
         return {name: Port(dict(config).get('pvrdma-allowed-peers', ''),
                            {FAIL_FAST: 0}
                            | {key: int(text) for key, text in options
-                              if key in default_limits() and text.isdecimal()})
+                              if key in default_limits() and text.isdecimal()},
+                           dict(options).get('hca') == 'trusted')
                 for name, (_, options), (_, config) in rows}
 
     def add(self, name: str, pod: str, addresses: list[str],
@@ -94,7 +99,17 @@ class Agent:
     def change(self, name: str, port: Port) -> None:
         self.vsctl(
             '--if-exists', 'remove', 'Interface', name, 'options', FAIL_FAST,
-            '--', '--if-exists', 'set', 'Interface', name, *columns_of(port))
+            'hca', '--', '--if-exists', 'set', 'Interface', name,
+            *columns_of(port))
+
+    def set_uplink(self, options: Optional[dict[str, str]]) -> None:
+        if options is None:
+            self.delete(UPLINK)
+        else:
+            self.vsctl('--', '--may-exist', 'add-br', self.switch,
+                       '--', '--may-exist', 'add-port', self.switch, UPLINK,
+                       '--', 'set', 'Interface', UPLINK, 'type=hca',
+                       'options={}', *assign('options', options))
 
     def delete(self, *names: str) -> None:
         if names:

@@ -13,6 +13,7 @@ PROFILE = KUBELET / 'seccomp/ovs-pvrdma.json'
 # the paths below it for as long as a pod lives, so they must not change.
 STATE = Path('/var/lib/ovs-pvrdma/pods')
 SLOTS = STATE / 'slots'
+DEVICES = STATE / 'slots-devices'      # See adapter.py.
 PRELOAD = 'ld.so.preload'
 LIBRARIES = ('libpvrdma-ibverbs.so', 'libpvrdma-old-glibc.so',
              'libpvrdma-dlopen.so')

@@ -42,7 +42,9 @@ Prepare = Callable[[str, str, str], str]
 class DevicePlugin:
     """One registration with one kubelet."""
 
-    def __init__(self, prepare: Prepare, by_environment: bool) -> None:
+    def __init__(self, prepare: Prepare, by_environment: bool,
+                 has_devices: bool) -> None:
+        self.has_devices = has_devices
         self.prepare = prepare
         self.by_environment = by_environment
         self.listed = threading.Event()
@@ -83,6 +85,9 @@ class DevicePlugin:
         pod's controller would make another at once."""
         return messages.Grants(containers=[
             {'environment': files.environment(self.by_environment),
+             'files': [{'container_path': '/dev/infiniband',
+                        'host_path': str(files.DEVICES / one.ids[0]),
+                        'permissions': 'rw'}] * self.has_devices,
              'mounts': [{'container_path': inside, 'host_path': str(outside),
                          'read_only': True}
                         for inside, outside

@@ -123,7 +123,8 @@ def make_ports(settings: Settings, cri: runtime.Cri,
                  settings.limits, namespaces.get, pods.get, files.SLOTS,
                  Path('/', rundir),
                  peers.Rules(settings.grants, settings.isolates),
-                 network_policies.get, settings.pod_networks)
+                 network_policies.get, settings.pod_networks,
+                 settings.uplink, settings.uplink_namespaces)
 
 
 def take_over(registrar: kubelet.Registrar) -> None:
@@ -163,7 +164,8 @@ def run_plugin() -> None:
         return port
 
     take_over(kubelet.Registrar(
-        lambda: kubelet.DevicePlugin(prepare, settings.by_environment), alone))
+        lambda: kubelet.DevicePlugin(prepare, settings.by_environment,
+                                     bool(settings.uplink_namespaces)), alone))
     if settings.metrics_port:
         metrics.serve(ports.agent, os.environ['NODE_IP'],
                       settings.metrics_port)

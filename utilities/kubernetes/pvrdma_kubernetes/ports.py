@@ -11,11 +11,13 @@ Their slots lead there through a second link, which has the sandbox's name.
 
 All state is in the runtime, the Open_vSwitch database and these links."""
 import dataclasses
+import functools
 import threading
 from pathlib import Path
-from typing import Callable, Mapping, NamedTuple, Optional, Protocol
+from typing import Callable, Mapping, NamedTuple, Optional, Protocol, Sequence
 
 from . import Json, Notice, Problem, log, networks, peers, policies, tenants
+from .adapter import Adapter, Options
 from .agent import Agent, Down, Port
 
 Objects = Callable[[], Mapping[str, Json]]
@@ -53,12 +55,18 @@ class Ports:
     rules: peers.Rules = peers.Rules()
     network_policies: Objects = dict
     pod_networks: Optional[list[str]] = None    # See networks.choose().
+    uplink: Options = None
+    uplink_namespaces: Sequence[str] = ()
 
     def __post_init__(self) -> None:
         self.lock = threading.Lock()
         self.shares = self.slots.with_name(self.slots.name + '-shared')
         for directory in self.slots, self.shares:
             directory.mkdir(parents=True, exist_ok=True)
+        self.adapter = Adapter(
+            self.agent, self.slots.with_name(self.slots.name + '-devices'),
+            list(self.uplink_namespaces))
+        self.has_set_uplink = False
 
         # Sandboxes whose port did not come up with their further addresses.
         self.narrowed: set[str] = set()
@@ -80,6 +88,9 @@ class Ports:
     def collect(self) -> tuple[list[Sandbox], dict[str, Port]]:
         """Deletes the ports and links of sandboxes that have ended.  Returns
         the sandboxes and ports that are left."""
+        if not self.has_set_uplink:
+            self.agent.set_uplink(self.uplink)
+            self.has_set_uplink = True
         ports = self.agent.ports()
         sandboxes = self.runtime.sandboxes()
         running = {sandbox.port for sandbox in sandboxes}
@@ -92,6 +103,7 @@ class Ports:
             del ports[name]
         for slot, name in self.links().items():
             if name not in running:
+                self.adapter.clear(slot)
                 (self.slots / slot).unlink()
         self.narrowed &= running
         return sandboxes, ports
@@ -114,7 +126,8 @@ class Ports:
             limits = earlier.limits if earlier else {}
             mistakes = ["the node has not heard of the pod's namespace; check "
                         'that it reaches the API server']
-        return Port(allowed, limits), notices + [
+        has_adapter = self.adapter.is_granted(sandbox.namespace)
+        return Port(allowed, limits, has_adapter), notices + [
             Notice('LimitNotApplied', mistake, is_mistake=True)
             for mistake in mistakes[:1]]
 
@@ -194,6 +207,7 @@ class Ports:
                 raise
         with self.lock:
             self.link(slot, sandbox.port)
+            self.adapter.equip(slot, namespace)
         return port
 
     def reconcile(self) -> list[tuple[Sandbox, list[Notice]]]:
@@ -202,7 +216,8 @@ class Ports:
         result = []
         with self.lock:
             sandboxes, ports = self.collect()
-            shared, settled = self.shared(), set()
+            shared, settled, links = self.shared(), set(), self.links()
+            survey = functools.cache(self.adapter.survey)
             for sandbox in sandboxes:
                 name = shared.get(sandbox.port, sandbox.port)
                 if name in ports:
@@ -210,5 +225,8 @@ class Ports:
                     if port != ports[name] and name not in settled:
                         self.agent.change(name, port)
                     settled.add(name)
+                    notices += self.adapter.check(port, [
+                        slot for slot in links if links[slot] == sandbox.port
+                    ], survey)
                     result.append((sandbox, notices))
         return result

@@ -9,7 +9,7 @@ import re
 from pathlib import Path
 from typing import Optional
 
-from . import Problem, networks, peers, replace_file, tenants
+from . import Problem, adapter, networks, peers, replace_file, tenants
 
 CONFIG_MAP = Path('/etc/ovs-pvrdma')
 KEYS = Path('/etc/pvrdma')      # In the pod's memory.
@@ -23,7 +23,7 @@ DEFAULTS = {
     'database': '', 'switch': 'pods', 'vlan': '0', 'metrics-port': '0',
     'direct-streams': 'auto', 'network': '', 'pod-networks': '',
     'runtime-socket': '', 'preload': 'file', 'grants': '',
-    'network-policy': 'warn',
+    'network-policy': 'warn', 'uplink': '', 'uplink-namespaces': '',
 }
 
 
@@ -41,6 +41,8 @@ class Settings:
     by_environment: bool        # Pods get LD_PRELOAD in place of a file.
     grants: Optional[list[peers.Grant]]         # As in peers.Rules...
     isolates: bool                              # ...and so is this.
+    uplink: adapter.Options
+    uplink_namespaces: list[str]        # Patterns.
 
     # Found by the init container.
     packaged: bool = False      # The node has an agent of its own.
@@ -135,7 +137,9 @@ def parse(values: dict[str, str]) -> Settings:
         by_environment=choice('preload', 'file', 'environment env') != 'file',
         grants=(peers.parse_grants(given['grants']) if given['grants']
                 else None),
-        isolates=choice('network-policy', 'warn', 'isolate') == 'isolate')
+        isolates=choice('network-policy', 'warn', 'isolate') == 'isolate',
+        uplink=adapter.parse_uplink(given['uplink']),
+        uplink_namespaces=adapter.parse_namespaces(given['uplink-namespaces']))
 
 
 def read_config_map() -> dict[str, str]:

@@ -1,0 +1,109 @@
+# SPDX-License-Identifier: Apache-2.0
+# Copyright (c) 2026 The ovs-pvrdma authors.
+"""The node's RDMA adapter, for the namespaces that the operator names.
+
+The kubelet fixes a container's devices before it names the pod.  So each slot
+has a directory, which the runtime turns into /dev/infiniband.  It is filled or
+emptied when the pod is known, before each start of a container."""
+import dataclasses
+import fnmatch
+import os
+import re
+import stat
+from pathlib import Path
+from typing import Callable, Optional
+
+from . import Notice, Problem, log, networks, peers
+from .agent import Agent, Port
+
+VERBS = Path(os.environ.get('PVRDMA_SYSFS', '/sys'), 'class/infiniband_verbs')
+
+Options = Optional[dict[str, str]]      # Of the uplink; None for no uplink.
+Survey = tuple[dict[str, int], str]
+
+
+def parse_uplink(text: str) -> Options:
+    if text.lower() in ('', 'none', 'false', 'no', 'off'):
+        return None
+    if text.lower() in ('auto', 'true', 'yes', 'on'):
+        return {}
+    if subnet := networks.parse_subnet(text):
+        return {'address': str(subnet)}
+    if not re.fullmatch(r'[A-Za-z][\w.-]{0,62}', text, re.ASCII):
+        raise Problem(f'uplink: {text!r} is neither an RDMA device nor a '
+                      'subnet; give one, such as mlx5_0, or "auto"')
+    return {'device': text}
+
+
+def parse_namespaces(text: str) -> list[str]:
+    patterns = [] if text.lower() == 'none' else peers.split(text)
+    for pattern in patterns:
+        if not re.fullmatch(r'[a-z0-9*?-]+', pattern):
+            raise Problem(f'uplink-namespaces: {pattern!r} is no namespace; '
+                          'give names, or patterns such as "team-*"')
+    return patterns
+
+
+@dataclasses.dataclass
+class Adapter:
+    agent: Agent
+    directory: Path             # Has those of the slots.
+    namespaces: list[str]       # Patterns.
+
+    def is_granted(self, namespace: str) -> bool:
+        return any(fnmatch.fnmatchcase(namespace, pattern)
+                   for pattern in self.namespaces)
+
+    def survey(self) -> Survey:
+        """Returns the number of each uplink's device file by its name, and why
+        no uplink is of use, or ''."""
+        uplinks = [row for row in self.agent.show()
+                   if 'uplink' in row and 'type' not in row
+                   and row['bridge'] == self.agent.switch]
+        devices = {row.get('device') for row in uplinks}
+        numbers = {
+            path.parent.name: os.makedev(*map(int, path.with_name('dev')
+                                              .read_text().split(':')))
+            for path in VERBS.glob('*/ibdev')
+            if path.read_text().strip() in devices}
+        if not uplinks:
+            return {}, 'the node has no uplink; give the setting "uplink"'
+        if all(row['state'] != 'up' for row in uplinks):
+            return numbers, f'the uplink is down: {uplinks[0]["reason"]}'
+        return numbers, ''
+
+    def clear(self, slot: str) -> None:
+        (self.directory / slot).mkdir(0o700, parents=True, exist_ok=True)
+        for path in (self.directory / slot).iterdir():
+            path.unlink()
+
+    def equip(self, slot: str, namespace: str) -> None:
+        """A failure leaves the pod on path tcp; see check()."""
+        self.clear(slot)
+        if not self.is_granted(namespace):
+            return
+        try:
+            for name, number in self.survey()[0].items():
+                os.mknod(self.directory / slot / name, stat.S_IFCHR, number)
+                (self.directory / slot / name).chmod(0o666)
+        except (OSError, Problem) as error:
+            log.warning('slot %s gets no adapter: %s', slot, error)
+
+    def check(self, port: Port, slots: list[str],
+              survey: Callable[[], Survey]) -> list[Notice]:
+        """Says what keeps a pod with 'port' and 'slots' from the adapter."""
+        given = [{path.name for path in (self.directory / slot).glob('*')}
+                 for slot in slots]
+        if not port.has_adapter:
+            return [Notice('AdapterStillHeld', "the pod's namespace has lost "
+                           'the adapter, but a running container keeps the '
+                           'device; delete the pod')] if any(given) else []
+        try:
+            numbers, lack = survey()
+        except (OSError, Problem):
+            return []           # The next round asks again.
+        if not lack and not all(names & numbers.keys() for names in given):
+            lack = ("a container has started without the adapter's device; "
+                    "make the pod again, or see the log of the node's plugin")
+        return [Notice('AdapterNotUsed', f'the pod takes path tcp: {lack}')
+                ] if lack else []
