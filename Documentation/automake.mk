@@ -5,6 +5,7 @@
 RST2MAN = rst2man
 rst_pages = \
 	Documentation/ref/ovs-pvrdma-cm.8 \
+	Documentation/ref/ovs-pvrdma-nvme.8 \
 	Documentation/ref/ovs-pvrdma-relay.8 \
 	Documentation/ref/ovs-pvrdmad.8 \
 	Documentation/ref/ovs-vswitchd-pvrdma.8 \

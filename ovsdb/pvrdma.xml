@@ -360,6 +360,7 @@
       force.  With <code>roce</code> its VM can take that path, at that MTU.
       <code>max-rate</code> is its rate limit in force, in bits a second.
       <code>pod</code> is its Kubernetes pod, as <code>NAMESPACE/POD</code>.
+      An NVMe gateway's port has its VM's port in <code>gateway-for</code>.
     </column>
   </table>
 
@@ -415,7 +416,8 @@
       <code>peer-groups</code> the agent knows port groups and subnets in lists
       of peers.  With <code>ports-in-use</code> it writes <ref
       table="Host_Private" column="ports_in_use"/>.  With <code>dhcp</code> it
-      knows the port option of that name.
+      knows the port option of that name.  With <code>nvme-gateway</code> it
+      starts NVMe gateways.
       An uplink of type <code>roce</code> has the key
       <code>roce/</code><var>switch</var><code>/</code><var>name</var>, with
       <code>up</code> and its MTU, or <code>down:</code> and the reason.

@@ -119,6 +119,7 @@ done
 %{_mandir}/man1/pvrdma-sandbox.1*
 %{_mandir}/man5/pvrdma.5*
 %{_mandir}/man8/ovs-pvrdma-cm.8*
+%{_mandir}/man8/ovs-pvrdma-nvme.8*
 %{_mandir}/man8/ovs-pvrdma-relay.8*
 %{_mandir}/man8/ovs-pvrdmad.8*
 %{_mandir}/man8/ovs-vswitchd-pvrdma.8*
