@@ -13,7 +13,7 @@ from cases import on_host, want, want_in
 from machines import wait_for
 from machines.shell import Shell
 
-MEMORY = '192M'
+MEMORY = '256M'
 STEP_S = 1800                   # For anything that the guest does.
 DIR = '/run/nested'             # Inside the booted machine.
 
