@@ -3,7 +3,7 @@
 """Containers with their own networks, as granted pods are, on path hca."""
 import shlex
 
-from cases import case, packets, want, want_in
+from cases import case, on_host, packets, want, want_in
 from changes import Remote, prepare, wait_path, want_none_left
 from verbs_peer import connect, talk
 
@@ -14,10 +14,14 @@ NO_LOCKING = ('prlimit --memlock=65536 setpriv --bounding-set=-ipc_lock '
 
 def container(before=':', under=''):
     """It has its own network and sysfs, and of the devices only uverbs."""
-    return 'unshare --net --mount sh -ec %s sh ' % shlex.quote(f'''
+    set_up = shlex.quote(f'''
         cp -a /dev/infiniband/uverbs* /run; mount -t sysfs none /sys
         mount -t tmpfs none /dev/infiniband; mv /run/uverbs* /dev/infiniband
-        {before}; exec {under} "$@" 2>{ERRORS}''')
+        {before}''')
+
+    # The library would show those commands its own /dev/infiniband.
+    return 'unshare --net --mount sh -ec %s sh ' % shlex.quote(
+        f'LD_PRELOAD= sh -ec {set_up}; exec {under} "$@" 2>{ERRORS}')
 
 
 def run_pair(bed, second_container, path):
@@ -27,6 +31,10 @@ def run_pair(bed, second_container, path):
     b = Remote(bed, second, 'm2p1', under=second_container)
     qa, qb = connect(a, b)
     talk(a, qa, b, qb, 5)
+    if path == 'tcp':
+        second.until('grep pvrdma: ' + ERRORS)
+        second.until(on_host('ovs-appctl pvrdma/show | grep " tcp.* since" | '
+                             'grep -v "for a while$"'))
     wait_path(first, 'm2p1', path, 1)
     before = packets(second)
     talk(a, qa, b, qb, 20)
@@ -41,8 +49,10 @@ def run_pair(bed, second_container, path):
 def test_containers(bed):
     prepare(bed)
     no_provider = container('mount -t tmpfs none /etc/libibverbs.d')
-    for _ in 'before', 'after a probe has passed':
-        want_in('IPC_LOCK', run_pair(bed, container(under=NO_LOCKING), 'tcp'))
-        want_in('ibverbs-providers', run_pair(bed, no_provider, 'tcp'))
-        said = run_pair(bed, container(), 'hca')
-        want(not said.strip(), said)
+    want_in('ibverbs-providers', run_pair(bed, no_provider, 'tcp'))
+    said = run_pair(bed, container(), 'hca')
+    want(not said.strip(), said)
+
+    # A probe has passed by now, so new pairs try the offload at once.
+    want_in('ibverbs-providers', run_pair(bed, no_provider, 'tcp'))
+    want_in('IPC_LOCK', run_pair(bed, container(under=NO_LOCKING), 'tcp'))

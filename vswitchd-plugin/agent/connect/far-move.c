@@ -126,13 +126,16 @@ far_move_pair(struct wish *w, const struct path_decision *d)
     }
     if (path == PORT_PATH_NONE
         || !path_is_at(d->dst, w->far_host, w->far_port)) {
-        if (!strcmp(w->reason, DELAYED)) {
+        if (!strncmp(w->reason, DELAYED, strlen(DELAYED))) {
             wish_set_state(w, WISH_BOUND, "%s", w->rule ? w->rule : "");
         }
         return false;
     }
     if (path == PORT_PATH_HCA && (!may_return(w) || w->from || !is_proved)) {
-        wish_set_state(w, WISH_BOUND, DELAYED);
+        const char *problem = far_transport_get_problem(w->channel);
+
+        wish_set_state(w, WISH_BOUND, DELAYED "%s%s", problem ? "; " : "",
+                       problem ? problem : "");
         return true;
     }
     if (path == PORT_PATH_TCP && !w->channel->hca->stale
