@@ -10,6 +10,7 @@ import contextlib
 import os
 import re
 import signal
+import socket
 import subprocess
 import sys
 import time
@@ -28,6 +29,9 @@ AGENTS = [(host, 'ovs-pvrdmad') for host in HOSTS]
 SERVERS = [(host, 'pvrdma-db') for host in HOSTS[:3]]
 IDLE_S = 20
 N_CONNECTIONS = 10000
+LISTINGS = ('sleep 3', 'ovs-appctl pvrdma/show', 'ovs-appctl pvrdma/qps',
+            'ovs-appctl pvrdma/show --format=json',
+            'ovs-appctl pvrdma/metrics', 'pvrdma-ctl doctor')
 ROW = '{:<28}{:>9}{:>10}{:>14}{:>11}{:>12}{:>11}'
 
 
@@ -88,6 +92,36 @@ def tell(programs, command):
         program.answer(600)
 
 
+def longest_wait_ms(command):
+    """Asks the first agent for its version for as long as 'command' runs."""
+    path = f'{SANDBOX}/h1/ovs-pvrdmad.{pid_of(*AGENTS[0])}.ctl'
+    longest_s = 0
+    with socket.socket(socket.AF_UNIX) as agent, subprocess.Popen(
+            ['timeout', '60', 'on', 'h1', *command.split()],
+            stdout=subprocess.DEVNULL) as listing:
+        agent.connect(path)
+        while listing.poll() is None:
+            started = time.monotonic()
+            agent.send(b'{"id": 0, "method": "version", "params": []}')
+            agent.recv(4096)
+            longest_s = max(longest_s, time.monotonic() - started)
+            time.sleep(0.002)
+    if listing.returncode:
+        sys.exit(f'{command}: status {listing.returncode}')
+    return longest_s * 1000
+
+
+def measure_listings(stack):
+    """Doubles the QPs of the target's host first."""
+    tell([stack.enter_context(Program(PORTS[0], 'scale-queues',
+                                      address_of(PORTS[0])))],
+         N_CONNECTIONS // 2)
+    time.sleep(IDLE_S / 4)
+    print(f'The longest wait for an agent with {2 * N_CONNECTIONS} QPs:')
+    for command in LISTINGS:
+        print(f'{command:<40}{longest_wait_ms(command):5.0f} ms', flush=True)
+
+
 def measure_target(stack):
     initiators = [
         stack.enter_context(Program(port, 'scale-queues',
@@ -124,6 +158,7 @@ def main():
         n_failed = job.run_round()
     with contextlib.ExitStack() as stack:
         measure_target(stack)
+        measure_listings(stack)
     return f'{n_failed} QPs have failed' if n_failed else 0
 
 

@@ -5,10 +5,12 @@
 The kubelet fixes a container's devices before it names the pod.  So each slot
 has a directory, which the runtime turns into /dev/infiniband.  It is filled or
 emptied when the pod is known, before each start of a container."""
+import contextlib
 import dataclasses
 import fnmatch
 import os
 import re
+import shutil
 import stat
 from pathlib import Path
 from typing import Callable, Optional
@@ -73,13 +75,13 @@ class Adapter:
         return numbers, ''
 
     def clear(self, slot: str) -> None:
-        (self.directory / slot).mkdir(0o700, parents=True, exist_ok=True)
-        for path in (self.directory / slot).iterdir():
-            path.unlink()
+        with contextlib.suppress(FileNotFoundError):
+            shutil.rmtree(self.directory / slot)
 
     def equip(self, slot: str, namespace: str) -> None:
         """A failure leaves the pod on path tcp; see check()."""
         self.clear(slot)
+        (self.directory / slot).mkdir(0o700, parents=True)
         if not self.is_granted(namespace):
             return
         try:
