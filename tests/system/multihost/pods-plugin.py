@@ -254,7 +254,7 @@ def test_adapter():
     one.settings = {}
     assert 'keeps the device' in notices()['blue'] and not is_trusted(blue)
     one.end_all()
-    assert not devices('0')
+    assert not os.path.exists('slots-h1-devices/0')
 
 
 def test_environment():
