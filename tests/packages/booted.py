@@ -299,6 +299,27 @@ def vm_hca():
     guest.end()
 
 
+def vm_gateway():
+    """pvrdma-vm@ reaches that target by a gateway in the agent's unit"""
+    sh('''dd if=/dev/zero of=/dev/ram0 bs=1M count=4 oflag=direct status=none
+          pvrdma-ctl --may-exist native-add dvs0 10.0.0.1 protocol=nvme''')
+    guest = Guest('vm9', 'initiator', '10.8.0.9')
+    wait_for('the verdict', lambda: 'verdict: gateway' in sh(
+        'ovs-appctl -t ovs-pvrdmad pvrdma/trace vm9 10.0.0.1'))
+    try:
+        guest.run('connect to=10.0.0.1 nqn=array')
+    finally:
+        print(show())
+    sh('systemctl restart ovs-pvrdmad')
+    wait_for('the new agent', lambda: 'queue 1 to 10.0.0.1' in show())
+    guest.run_all(*IO)
+    written = guest.disk()
+    with open('/dev/ram0', 'rb') as disk:
+        assert disk.read(len(written)) == written
+    guest.end()
+    sh('pvrdma-ctl native-del dvs0 10.0.0.1')
+
+
 def vm_roce():
     """pvrdma-vm@ reaches that target by a tap of the stock switch"""
     sh('''ip link add trunk up type veth peer far address 52:54:00:00:00:32

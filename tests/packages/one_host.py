@@ -79,9 +79,9 @@ def run_inside(bed, step):
 
 STEPS = (boot, booted.install, booted.cluster, booted.traffic,
          booted.confinement, booted.vm_device, booted.vm_traffic,
-         booted.vm_upgrade, booted.vm_hca, booted.vm_roce, booted.metrics,
-         libvirt, booted.manager, booted.reboot, booted.restore,
-         booted.other_user, booted.purge)
+         booted.vm_upgrade, booted.vm_hca, booted.vm_gateway, booted.vm_roce,
+         booted.metrics, libvirt, booted.manager, booted.reboot,
+         booted.restore, booted.other_user, booted.purge)
 
 
 def add_case(step, previous):
