@@ -86,6 +86,9 @@ complete(const struct link_side *side, const struct ibv_wc *wc)
 
     if (wc->status == IBV_WC_WR_FLUSH_ERR) {
         fail(link, "", "");
+    } else if (wc->status == IBV_WC_RETRY_EXC_ERR && side == &link->array) {
+        fail(link, "the array does not answer; check the array and the "
+             "uplink's network", "");
     } else if (wc->status) {
         fail(link, side == &link->guest ? "a request to the guest failed: "
                                         : "a request to the array failed: ",
