@@ -20,6 +20,9 @@ WRAP_CONNECT = -Wl,--wrap=connect
 WRAP_WAITS = -Wl,--wrap=poll_fd_wait_at,--wrap=poll_timer_wait_at \
 	-Wl,--wrap=poll_immediate_wake_at
 
+# See agent/peer/peer-listener.c and agent/report/snapshot.c.
+WRAP_AGENT = -Wl,--wrap=listen,--wrap=jsonrpc_create_reply
+
 # The parsers of settings, for the agent, the switch and pvrdma-ctl.
 noinst_LTLIBRARIES += libpvrdma-settings.la
 libpvrdma_settings_la_CPPFLAGS = $(AGENT_CPPFLAGS)
@@ -254,6 +257,8 @@ libpvrdma_agent_la_SOURCES = \
 	vswitchd-plugin/agent/peer/ipsec.h \
 	vswitchd-plugin/agent/peer/own-address.c \
 	vswitchd-plugin/agent/peer/own-address.h \
+	vswitchd-plugin/agent/peer/peer-dial.c \
+	vswitchd-plugin/agent/peer/peer-dial.h \
 	vswitchd-plugin/agent/peer/peer-link.c \
 	vswitchd-plugin/agent/peer/peer-link.h \
 	vswitchd-plugin/agent/peer/peer-listener.c \
@@ -408,7 +413,7 @@ vswitchd_plugin_ovs_pvrdmad_SOURCES = \
 	vswitchd-plugin/agent/tap-maker.h
 vswitchd_plugin_ovs_pvrdmad_LDFLAGS = $(AM_LDFLAGS) $(WRAP_SINKS) \
 	$(WRAP_CONNECT) \
-	$(WRAP_WAITS)
+	$(WRAP_WAITS) $(WRAP_AGENT)
 vswitchd_plugin_ovs_pvrdmad_LDADD = libpvrdma-agent.la -lcap-ng -lseccomp \
 	$(OVS_LIBOPENVSWITCH) $(OVS_SSL_LIBS) $(OVS_LIBS_EXTRA)
 

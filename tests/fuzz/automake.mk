@@ -107,7 +107,7 @@ tests_fuzz_fuzz_proxmox_SOURCES = tests/fuzz/fuzz.h tests/fuzz/fuzz-proxmox.c \
 tests_fuzz_fuzz_far_CPPFLAGS = $(FUZZ_AGENT_INCLUDES)
 tests_fuzz_fuzz_far_LDFLAGS = $(FUZZER_LINK) \
 	-Wl,--wrap=cluster_is_complete,--wrap=hca_state_read \
-	-Wl,--wrap=jsonrpc_session_open,--wrap=time_msec \
+	-Wl,--wrap=peer_dial_start,--wrap=time_msec \
 	-Wl,--wrap=relay_start,--wrap=tunnel_dial,--wrap=tunnel_expect
 tests_fuzz_fuzz_far_LDADD = $(FUZZ_AGENT_LIBS)
 tests_fuzz_fuzz_far_SOURCES = tests/fuzz/agent.c tests/fuzz/agent.h \

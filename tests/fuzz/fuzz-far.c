@@ -29,6 +29,7 @@
 #include "agent/connect/wish.h"
 #include "agent/far.h"
 #include "agent/peer/far-json.h"
+#include "agent/peer/peer-dial.h"
 #include "agent/peer/peer-link.h"
 #include "agent/peer/peer-listener.h"
 #include "agent/peer/relay.h"
@@ -187,7 +188,7 @@ static const uint8_t secret[GUEST_SOCKET_SECRET_SIZE];
 static const struct host_config own_host = {
     .name = "m", .direct_streams = SETTING_TRUE,
 };
-static char *control_name, *listener_name, *absent_name;
+static char *control_name, *listener_name;
 static bool uplink_is_up;
 static int pidfd;
 
@@ -195,8 +196,7 @@ static int pidfd;
 
 __typeof__(cluster_is_complete) __wrap_cluster_is_complete;
 __typeof__(hca_state_read) __wrap_hca_state_read;
-__typeof__(jsonrpc_session_open) __wrap_jsonrpc_session_open;
-__typeof__(jsonrpc_session_open) __real_jsonrpc_session_open;
+__typeof__(peer_dial_start) __wrap_peer_dial_start;
 __typeof__(relay_start) __wrap_relay_start;
 __typeof__(tunnel_dial) __wrap_tunnel_dial;
 __typeof__(tunnel_expect) __wrap_tunnel_expect;
@@ -218,10 +218,11 @@ __wrap_hca_state_read(const char *sysfs, const struct uplink_options *options,
 }
 
 /* No host answers when the agent dials. */
-struct jsonrpc_session *
-__wrap_jsonrpc_session_open(const char *name, bool retry)
+int
+__wrap_peer_dial_start(struct peer_dial *dial, const char *target,
+                       const struct in6_addr *source)
 {
-    return __real_jsonrpc_session_open(absent_name, retry);
+    return ECONNREFUSED;
 }
 
 int
@@ -290,7 +291,6 @@ LLVMFuzzerInitialize(int *argc, char ***argv)
 
     control_name = xasprintf("unix:%s/control", dir);
     listener_name = xasprintf("p%s", control_name);
-    absent_name = xasprintf("unix:%s/absent", dir);
     pidfd = syscall(SYS_pidfd_open, getpid(), 0);
 
     for (size_t i = 0; i < N_GUESTS; i++) {

@@ -78,7 +78,7 @@ class Job(contextlib.ExitStack):
 
     def end_round(self):
         """Returns the number of failed QPs."""
-        return sum(rank.answer(180)['failed'] for rank in self.ranks)
+        return sum(rank.answer(360)['failed'] for rank in self.ranks)
 
     def run_round(self):
         self.start_round()

@@ -64,46 +64,34 @@ appctl_register(const char *name, const char *usage, int min_args,
     unixctl_command_register(name, usage, min_args, max_args, run, aux);
 }
 
-/* Reports success, with 'text', which may be NULL. */
-void
-appctl_reply(struct unixctl_conn *conn, const char *text)
+/* Returns the result that reports 'text' to 'conn': a string, or what the
+ * text says if the client wants JSON. */
+struct json *
+appctl_make_result(struct unixctl_conn *conn, const char *text)
 {
-    if (text && compat_unixctl_wants_json(conn)) {
+    if (compat_unixctl_wants_json(conn)) {
         struct json *json = json_from_string(text);
 
         if (json->type == JSON_OBJECT || json->type == JSON_ARRAY) {
             /* The client serializes it, and leaves C1 controls raw. */
-            compat_unixctl_reply_json(conn, escape_json(json));
-            return;
+            return escape_json(json);
         }
         json_destroy(json);
     }
-
-    char *escaped = host_names_apply(escape_string(text, TEXT_LINES));
-    unixctl_command_reply(conn, escaped);
-    free(escaped);
+    return json_string_create_nocopy(
+        host_names_apply(escape_string(text, TEXT_LINES)));
 }
 
-/* These two are appctl_reply() in halves, of which another process can run the
- * first.  That takes 'text', and returns a malloc()ed one. */
-char *
-appctl_prepare(struct unixctl_conn *conn, char *text)
-{
-    if (compat_unixctl_wants_json(conn)) {
-        return text;
-    }
-
-    char *escaped = host_names_apply(escape_string(text, TEXT_LINES));
-    free(text);
-    return escaped;
-}
-
+/* Reports success, with 'text', which may be NULL. */
 void
-appctl_reply_prepared(struct unixctl_conn *conn, const char *text)
+appctl_reply(struct unixctl_conn *conn, const char *text)
 {
-    if (compat_unixctl_wants_json(conn)) {
-        appctl_reply(conn, text);
+    struct json *result = appctl_make_result(conn, text ? text : "");
+
+    if (result->type == JSON_STRING) {
+        unixctl_command_reply(conn, json_string(result));
+        json_destroy(result);
     } else {
-        unixctl_command_reply(conn, text);
+        compat_unixctl_reply_json(conn, result);
     }
 }

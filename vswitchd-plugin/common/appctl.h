@@ -29,7 +29,6 @@
 void appctl_register(const char *name, const char *usage, int min_args,
                      int max_args, unixctl_cb_func *, void *aux);
 void appctl_reply(struct unixctl_conn *, const char *text);
-char *appctl_prepare(struct unixctl_conn *, char *text);
-void appctl_reply_prepared(struct unixctl_conn *, const char *text);
+struct json *appctl_make_result(struct unixctl_conn *, const char *text);
 
 #endif /* common/appctl.h */

@@ -21,12 +21,21 @@ int source_address_connect(int fd, const struct sockaddr *, socklen_t)
     __asm__("__wrap_connect");
 
 static _Thread_local struct in6_addr source;    /* IPv4 is mapped. */
+static _Thread_local int last_fd;
 
 /* NULL, or the unspecified address, leaves the choice to the kernel. */
 void
 source_address_set(const struct in6_addr *ip)
 {
     source = ip ? *ip : in6addr_any;
+    last_fd = -1;
+}
+
+/* Returns the socket that has connected since the source was set, or -1. */
+int
+source_address_get_socket(void)
+{
+    return last_fd;
 }
 
 int
@@ -46,6 +55,7 @@ source_address_connect(int fd, const struct sockaddr *peer, socklen_t size)
         ovs_ignore(is_v4 ? bind(fd, (const struct sockaddr *) &v4, sizeof v4)
                    : bind(fd, (const struct sockaddr *) &v6, sizeof v6));
     }
+    last_fd = fd;
     return real_connect(fd, peer, size);
 }
 

@@ -7,12 +7,12 @@
 /* The source address of outgoing connections.
  * ===========================================
  *
- * Open vSwitch's streams cannot be given a source, and its sessions reconnect
- * by themselves.  So the programs are linked with --wrap=connect, and the
- * wrapper binds each socket that connects while a source is set:
+ * Open vSwitch's streams cannot be given a source, and do not show their
+ * sockets.  So the programs are linked with --wrap=connect, and the wrapper
+ * binds each socket that connects while a source is set:
  *
  *     source_address_set(&ip);
- *     jsonrpc_session_run(session);
+ *     error = stream_open(target, &stream, 0);
  *     source_address_set(NULL);
  *
  * A source that the host lacks, or that is of another family, is ignored.
@@ -25,6 +25,7 @@
 #include <stdbool.h>
 
 void source_address_set(const struct in6_addr *);
+int source_address_get_socket(void);
 struct in6_addr source_address_get_default(const struct in6_addr *,
                                            const char *peer_ip);
 bool source_address_is_default(const struct in6_addr *, const char *peer_ip);

@@ -153,6 +153,21 @@ def test_idle_hosts():
     assert appctl('pvrdma/history').count('is reached') == n_links
 
 
+def test_slow_handshake():
+    """An agent that takes seconds for a handshake is dialed only once."""
+    define(*PORTS)
+    with Job(PORTS, 1) as job:
+        agent = pid_of('h2', 'ovs-pvrdmad')
+        os.kill(agent, signal.SIGSTOP)
+        job.connect()
+        wait_for('the late dial', lambda: 'h2 not reached' in appctl(
+            'pvrdma/history', host='h1'))
+        time.sleep(1.5)
+        assert counter('peer_dial', ['h1']) == 1
+        os.kill(agent, signal.SIGCONT)
+        assert not job.run_round()
+
+
 def test_large_job():
     define(*PORTS)
     with Job(PORTS, 64) as job, slow_agents(0.25):

@@ -18,7 +18,6 @@
 #include "util.h"
 
 #define PROBE_MS 2000           /* Silence after which a peer is probed. */
-#define MAX_BACKOFF_MS 1000
 
 /* Bytes that a peer may leave unread until he is cut off: he also has answers
  * to what he asks. */
@@ -38,27 +37,27 @@ peer_link_format_target(const char *scheme, const char *ip, uint16_t port)
                      scheme, ip, port);
 }
 
-static void
-set_limits(struct jsonrpc_session *session)
-{
-    jsonrpc_session_set_backlog_threshold(session, 0, MAX_UNREAD);
-    jsonrpc_session_set_probe_interval(session, PROBE_MS);
-    jsonrpc_session_set_max_backoff(session, MAX_BACKOFF_MS);
-}
-
-/* Makes a link of 'session', which it takes. */
+/* Makes a link of 'stream', which it takes. */
 struct peer_link *
-peer_link_create(struct jsonrpc_session *session, bool dialed)
+peer_link_create(struct stream *stream, bool dialed)
 {
     struct peer_link *link = xzalloc(sizeof *link);
 
     ovs_list_init(&link->member.node);
-    link->session = session;
+    link->rpc = jsonrpc_open(stream);
+    link->session = jsonrpc_session_open_unreliably(link->rpc, 0);
     link->dialed = dialed;
     link->heard_at = time_msec();
-    link->deadline = link->heard_at + PEER_LINK_HELLO_MS;
-    set_limits(session);
+    jsonrpc_session_set_backlog_threshold(link->session, 0, MAX_UNREAD);
+    jsonrpc_session_set_probe_interval(link->session, 0);
     return link;
+}
+
+/* The peer's hello has come, or is due at once. */
+void
+peer_link_start_probes(struct peer_link *link)
+{
+    jsonrpc_session_set_probe_interval(link->session, PROBE_MS);
 }
 
 /* Closes 'link'; takes NULL. */
@@ -82,17 +81,14 @@ write_notification(struct peer_link *link, const char *method,
     jsonrpc_session_send(link->session, jsonrpc_create_notify(method, array));
 }
 
-/* Writes what peer_link_send() has gathered for the present connection. */
+/* Writes what peer_link_send() has gathered. */
 void
 peer_link_flush(struct peer_link *link)
 {
-    if (link->outbox
-        && jsonrpc_session_get_seqno(link->session) == link->seqno) {
+    if (link->outbox) {
         write_notification(link, "batch", link->outbox);
-    } else {
-        json_destroy(link->outbox);
+        link->outbox = NULL;
     }
-    link->outbox = NULL;
 }
 
 /* Sends a notification, at the latest in peer_link_flush(); takes 'params'. */
@@ -114,18 +110,9 @@ peer_link_send(struct peer_link *link, const char *method,
     }
 }
 
-/* Finds the 'rpc' of 'link', which has just been connected, by dialing.  The
- * session does not show it: another one, which dials as well, gets it. */
-static void
-find_rpc(struct peer_link *link)
-{
-    link->rpc = jsonrpc_session_steal(link->session);
-    link->session = jsonrpc_session_open(jsonrpc_get_name(link->rpc), true);
-    jsonrpc_session_replace(link->session, link->rpc);
-    set_limits(link->session);
-}
-
-/* Says hello, as host 'own_name'. */
+/* Says hello, as host 'own_name'.  The accepting end does so first.  A dialer
+ * may have reached another host than it wants, which would give up its good
+ * connection for this one. */
 void
 peer_link_greet(struct peer_link *link, const char *own_name)
 {
@@ -138,31 +125,6 @@ peer_link_greet(struct peer_link *link, const char *own_name)
     json_object_put(hello, "hosts",
                     json_integer_create(remote_hosts_get_digest()));
     write_notification(link, "hello", json_array_create_1(hello));
-}
-
-/* Begins the present connection, if that is still to be done.  Who accepted it
- * says hello at once, as host 'own_name'.  Who dialed first hears whom it has
- * reached: another host than it wants would give up their good connection for
- * this one. */
-void
-peer_link_begin(struct peer_link *link, const char *own_name)
-{
-    if (jsonrpc_session_is_connected(link->session)
-        && jsonrpc_session_get_seqno(link->session) != link->seqno) {
-        peer_link_flush(link);  /* Drops the last connection's. */
-        json_destroy(link->inbox);
-        link->inbox = NULL;
-        if (link->dialed) {
-            find_rpc(link);
-        }
-        link->seqno = jsonrpc_session_get_seqno(link->session);
-        link->greeted = false;
-        link->n_bytes = 0;
-        link->heard_at = time_msec();
-        if (!link->dialed) {
-            peer_link_greet(link, own_name);
-        }
-    }
 }
 
 static bool
@@ -200,12 +162,9 @@ take_from_batch(struct peer_link *link)
 struct jsonrpc_msg *
 peer_link_receive(struct peer_link *link)
 {
-    if (link->inbox
-        && jsonrpc_session_get_seqno(link->session) == link->seqno) {
+    if (link->inbox) {
         return take_from_batch(link);
     }
-    json_destroy(link->inbox);
-    link->inbox = NULL;
 
     struct jsonrpc_msg *msg = jsonrpc_session_recv(link->session);
     if (!msg) {
@@ -228,7 +187,6 @@ bool
 peer_link_exceeds(const struct peer_link *link, unsigned int max_bytes)
 {
     return (jsonrpc_session_is_connected(link->session)
-            && jsonrpc_session_get_seqno(link->session) == link->seqno
             && jsonrpc_get_received_bytes(link->rpc) - link->n_bytes
                > max_bytes + (time_msec() - link->heard_at) / 10);
 }

@@ -7,7 +7,7 @@
 /* One control connection, whoever is at its other end.
  *
  * A JSON-RPC session whose messages are notifications with one object, the
- * first of each connection a hello.
+ * first of them a hello.  The session does not reconnect.
  *
  * Place: agent/peer/peers.c, which knows whose it is. */
 
@@ -25,18 +25,16 @@
 struct jsonrpc;
 struct jsonrpc_msg;
 struct jsonrpc_session;
+struct stream;
 
 struct peer_link {
     struct crowd_member member; /* Of those that have not said who. */
     struct jsonrpc_session *session;
-    struct jsonrpc *rpc;        /* The session's, while it is connected and
-                                 * peer_link_begin() has seen that. */
+    struct jsonrpc *rpc;        /* The session's, while that is connected. */
     bool dialed;                /* By us. */
     bool greeted;               /* Their hello has come. */
     uint32_t level;             /* Of that hello. */
-    unsigned int seqno;         /* Of the session's connection that was
-                                 * begun last. */
-    long long int deadline;     /* For their hello; those that we accepted. */
+    long long int deadline;     /* For their hello; 0 until it is first run. */
 
     /* When the last message, or the connection, came: */
     unsigned int n_bytes;       /* So much had been received. */
@@ -50,12 +48,12 @@ struct peer_link {
 
 char *peer_link_format_target(const char *scheme, const char *ip,
                               uint16_t port);
-struct peer_link *peer_link_create(struct jsonrpc_session *, bool dialed);
+struct peer_link *peer_link_create(struct stream *, bool dialed);
+void peer_link_start_probes(struct peer_link *);
 void peer_link_destroy(struct peer_link *);
 void peer_link_send(struct peer_link *, const char *method, struct json *);
 void peer_link_flush(struct peer_link *);
 void peer_link_greet(struct peer_link *, const char *own_name);
-void peer_link_begin(struct peer_link *, const char *own_name);
 struct jsonrpc_msg *peer_link_receive(struct peer_link *);
 bool peer_link_exceeds(const struct peer_link *, unsigned int max_bytes);
 const char *peer_link_parse_hello(const struct json *params);

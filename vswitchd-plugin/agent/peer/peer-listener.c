@@ -8,6 +8,7 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/socket.h>
 
 #include "agent/peer/peer-link.h"
 #include "jsonrpc.h"
@@ -22,7 +23,6 @@ VLOG_DEFINE_THIS_MODULE(pvrdma_peer_listener);
 
 static struct vlog_rate_limit rl = VLOG_RATE_LIMIT_INIT(5, 20);
 
-#define ACCEPT_BATCH 64         /* Connections taken in one go. */
 #define PAUSE_MS 500            /* When there are no descriptors. */
 
 static struct ovs_list strangers = OVS_LIST_INITIALIZER(&strangers);
@@ -30,6 +30,21 @@ static struct pstream *listener;
 static char *listen_name;       /* "ptcp:7472:1.2.3.4", or NULL: nowhere. */
 static char *problem;           /* Why there is no listener. */
 static long long int accept_after;      /* time_msec(). */
+
+/* Weak, for the tests that are linked without the wrapper. */
+int real_listen(int fd, int backlog)
+    __asm__("__real_listen") __attribute__((weak));
+int peer_listener_listen(int fd, int backlog) __asm__("__wrap_listen");
+
+static bool is_opening;
+
+/* Open vSwitch 3.1 lets only ten connections wait.  The kernel drops further
+ * SYNs, and their dialers take this host for silent. */
+int
+peer_listener_listen(int fd, int backlog)
+{
+    return real_listen(fd, is_opening ? SOMAXCONN : backlog);
+}
 
 /* Returns why other hosts' agents cannot connect to this one, or NULL. */
 const char *
@@ -58,7 +73,9 @@ open_listener(void)
 
     problem = NULL;
     if (listen_name) {
+        is_opening = true;
         int error = pstream_open(listen_name, &listener, 0);
+        is_opening = false;
         if (error) {
             listener = NULL;
             problem = xasprintf("cannot listen for other hosts' agents on "
@@ -107,35 +124,29 @@ add_stranger(struct stream *stream)
     if (surplus) {
         peer_link_destroy(CONTAINER_OF(surplus, struct peer_link, member));
     }
-    struct jsonrpc *rpc = jsonrpc_open(stream);
-    struct peer_link *link = peer_link_create(
-        jsonrpc_session_open_unreliably(rpc, 0), false);
 
-    link->rpc = rpc;
+    struct peer_link *link = peer_link_create(stream, false);
     link->member.address = source;
     ovs_list_push_back(&strangers, &link->member.node);
 }
 
-/* Lets strangers in. */
+/* Lets one stranger in.  Its handshake takes milliseconds, so the others wait
+ * in the kernel while the agent serves its links. */
 void
 peer_listener_run(void)
 {
     if (!listener || time_msec() < accept_after) {
         return;
     }
-    for (int i = 0; i < ACCEPT_BATCH; i++) {
-        struct stream *stream;
-        int error = pstream_accept(listener, &stream);
 
-        if (error == EMFILE || error == ENFILE || error == ENOMEM
-            || error == ENOBUFS) {
-            VLOG_WARN_RL(&rl, "accept: %s", ovs_strerror(error));
-            accept_after = time_msec() + PAUSE_MS;
-        }
-        if (error) {
-            return;
-        }
+    struct stream *stream;
+    int error = pstream_accept(listener, &stream);
+    if (!error) {
         add_stranger(stream);
+    } else if (error == EMFILE || error == ENFILE || error == ENOMEM
+               || error == ENOBUFS) {
+        VLOG_WARN_RL(&rl, "accept: %s", ovs_strerror(error));
+        accept_after = time_msec() + PAUSE_MS;
     }
 }
 

@@ -5,6 +5,7 @@
 
 #include "agent/peer/peers.h"
 
+#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -12,6 +13,7 @@
 #include "agent/cluster/remote-hosts.h"
 #include "agent/config/host-config.h"
 #include "agent/peer/far-json.h"
+#include "agent/peer/peer-dial.h"
 #include "agent/peer/peer-link.h"
 #include "agent/peer/peer-listener.h"
 #include "agent/peer/peer-silence.h"
@@ -25,6 +27,7 @@
 #include "openvswitch/hmap.h"
 #include "openvswitch/poll-loop.h"
 #include "openvswitch/vlog.h"
+#include "random.h"
 #include "sset.h"
 #include "stream-ssl.h"
 #include "timeval.h"
@@ -52,7 +55,10 @@ static struct vlog_rate_limit rl = VLOG_RATE_LIMIT_INIT(5, 20);
 struct peer {
     struct hmap_node node;      /* In 'peers', by name. */
     char *name;
-    struct peer_link *link;     /* The one in use, or being dialed. */
+    struct peer_link *link;     /* The one in use, or NULL. */
+    struct peer_dial dial;      /* Only while there is no 'link'. */
+    bool awaits_turn;           /* For start_dials(). */
+    uint32_t rank;              /* Random: its order there. */
     char *target;               /* Dialed: "ssl:1.2.3.4:7472". */
     char *address;              /* As last in the database, or NULL. */
     bool moved;                 /* 'address' has changed; 'ops' is to hear. */
@@ -62,7 +68,7 @@ struct peer {
     bool look;                  /* Has it moved?  See peers_want(). */
     long long int wanted_until; /* By this agent, which dials until then. */
     long long int kept_until;   /* The peer's own connection stays so long. */
-    long long int dial_after;   /* It broke the protocol, or is another. */
+    long long int dial_after;   /* The last dial, or its link, has failed. */
     char *why;                  /* Why it is not up, or NULL. */
     struct peer_silence silence;
     struct peer_load load;
@@ -124,13 +130,17 @@ peer_set_why(struct peer *peer, const char *why)
 }
 
 static void
+peer_close(struct peer *peer)
+{
+    peer_dial_cancel(&peer->dial);
+    peer_link_destroy(peer->link);
+    peer->link = NULL;
+    peer->awaits_turn = false;
+}
+
+static void
 peer_down(struct peer *peer, const char *why)
 {
-    if (!peer->up && !peer->why && peer->link) {
-        VLOG_INFO_RL(&rl, "host %s: not reached (%s); see pvrdma/show",
-                     peer->name, why);
-        history_add("host %s not reached: %s", peer->name, why);
-    }
     peer_set_why(peer, why);
     if (peer->up) {
         peer->up = false;
@@ -140,11 +150,26 @@ peer_down(struct peer *peer, const char *why)
 }
 
 static void
+peer_not_reached(struct peer *peer, int error)
+{
+    const char *why = error && error != ETIMEDOUT ? ovs_retval_to_string(error)
+                                                  : "it does not answer";
+
+    if (!peer->why) {
+        VLOG_INFO_RL(&rl, "host %s: not reached (%s); see pvrdma/show",
+                     peer->name, why);
+        history_add("host %s not reached: %s", peer->name, why);
+    }
+    peer_set_why(peer, why);
+    peer->dial_after = time_msec() + REDIAL_MS;
+}
+
+static void
 peer_destroy(struct peer *peer)
 {
     parking_leave(&peer->parking);
     ovs_list_remove(&peer->awake_node);
-    peer_link_destroy(peer->link);
+    peer_close(peer);
     hmap_remove(&peers, &peer->node);   /* Who wants it now gets another. */
     peer_down(peer, "closed");
     peer_silence_reset(&peer->silence);
@@ -174,6 +199,7 @@ peer_create(const char *name)
     struct peer *peer = xzalloc(sizeof *peer);
 
     peer->name = xstrdup(name);
+    peer->rank = random_uint32();
     peer_wake(&peer->parking);
     peer_note_address(peer, remote_host_lookup(name));
     hmap_insert(&peers, &peer->node, hash_string(name, 0));
@@ -185,14 +211,14 @@ static void
 peer_hang_up(struct peer *peer, const char *why)
 {
     if (!peer->link || peer->link->dialed) {
-        peer_link_destroy(peer->link);
-        peer->link = NULL;
+        peer_close(peer);
         peer_down(peer, why);
     }
 }
 
-/* Dials 'peer', or again where it has moved.  A host whose name is another's
- * dials nobody: it would be taken for that one, whose link would go. */
+/* Has 'peer' dialed, or again where it has moved.  A host whose name is
+ * another's dials nobody: it would be taken for that one, whose link would
+ * go. */
 static void
 peer_dial(struct peer *peer)
 {
@@ -208,18 +234,65 @@ peer_dial(struct peer *peer)
                            : "the database does not know it");
         return;
     }
+    peer_note_address(peer, host);
     target = peer_link_format_target(secure ? "ssl" : "tcp", host->encap_ip,
                                      host->control_port);
-    if (peer->link ? (!peer->link->dialed
-                      || nullable_string_is_equal(target, peer->target))
-        : time_msec() < peer->dial_after) {
-        free(target);
-        return;
+    if (!nullable_string_is_equal(target, peer->target)) {
+        peer_hang_up(peer, peer->up ? "it has another address" : peer->why);
+        peer->dial_after = 0;
     }
-    peer_link_destroy(peer->link);
     free(peer->target);
     peer->target = target;
-    peer->link = peer_link_create(jsonrpc_session_open(target, true), true);
+    peer->awaits_turn = !peer->link && !peer->dial.stream
+                        && time_msec() >= peer->dial_after;
+}
+
+static void
+peer_run_dial(struct peer *peer)
+{
+    struct stream *stream = NULL;
+    int error = peer_dial_run(&peer->dial, &stream);
+
+    if (!error) {
+        peer->link = peer_link_create(stream, true);
+        peer_link_start_probes(peer->link);
+    } else if (error != EAGAIN) {
+        peer_not_reached(peer, error);
+    } else if (peer->dial.is_late) {
+        peer_not_reached(peer, ETIMEDOUT);
+    }
+}
+
+/* Fills the window.  A host that has failed comes after those that have not,
+ * and after earlier failures.  Otherwise the order is random, since all hosts
+ * of a job want their peers in the same order. */
+static void
+start_dials(void)
+{
+    while (peer_dial_has_room()) {
+        struct peer *peer, *next = NULL;
+
+        LIST_FOR_EACH (peer, awake_node, &awake) {
+            if (peer->awaits_turn
+                && (!next || (peer->dial_after != next->dial_after
+                              ? peer->dial_after < next->dial_after
+                              : peer->rank < next->rank))) {
+                next = peer;
+            }
+        }
+        if (!next) {
+            return;
+        }
+        next->awaits_turn = false;
+
+        int error = peer_dial_start(&next->dial, next->target,
+                                    sources_get(next->address));
+        if (error) {
+            peer_not_reached(next, error);
+        } else {
+            peer_run_dial(next);
+        }
+    }
 }
 
 /* Keeps the control connection to 'name' for a while, and makes it if there
@@ -429,15 +502,15 @@ handle_hello(struct peer_link *link, const struct json *params,
         return false;
     }
     peer = peer ? peer : peer_create(name);
-    if (peer->link && peer->link->dialed && strcmp(own_name, name) < 0
-        && jsonrpc_session_is_connected(peer->link->session)) {
+    if (peer->link && peer->link->dialed && strcmp(own_name, name) < 0) {
         return false;
     }
     ovs_list_remove(&link->member.node);
     ovs_list_init(&link->member.node);
     parking_leave(&peer->parking);
-    peer_link_destroy(peer->link);
+    peer_close(peer);
     peer->link = link;
+    peer_link_start_probes(link);
     peer->kept_until = time_msec() + wanted_ms;
     if (peer->up) {
         peer->up = false;       /* What was under way on the old one is. */
@@ -532,36 +605,24 @@ peer_run(struct peer *peer)
 {
     struct peer_link *link = peer->link;
 
-    source_address_set(peer->address ? sources_get(peer->address) : NULL);
     jsonrpc_session_run(link->session);
-    source_address_set(NULL);
-    if (peer->up && (!jsonrpc_session_is_connected(link->session)
-                     || jsonrpc_session_get_seqno(link->session)
-                        != link->seqno)) {
-        peer_down(peer, "the connection was closed");
-    }
-    if (!link->dialed && !jsonrpc_session_is_alive(link->session)) {
-        peer_link_destroy(link);
-        peer->link = NULL;
-        peer_down(peer, "it hung up");
+    if (!jsonrpc_session_is_connected(link->session)) {
+        int error = jsonrpc_session_get_last_error(link->session);
+        bool dialed = link->dialed;
+
+        peer_close(peer);
+        peer->dial_after = dialed ? time_msec() + REDIAL_MS : 0;
+        if (peer->up) {
+            peer_down(peer, "the connection was closed");
+        } else {
+            peer_not_reached(peer, error);
+        }
         return;
     }
-    if (!peer->up && link->dialed
-        && !jsonrpc_session_is_connected(link->session)) {
-        int error = jsonrpc_session_get_last_error(link->session);
-
-        /* An attempt that was given up leaves no error, but it counts. */
-        if (error || jsonrpc_session_get_seqno(link->session)) {
-            peer_down(peer, error ? ovs_retval_to_string(error)
-                            : "it does not answer");
-        }
-    }
-    peer_link_begin(link, own_name);
 
     const char *why = peer_receive(peer);
     if (why) {
-        peer_link_destroy(peer->link);
-        peer->link = NULL;
+        peer_close(peer);
         peer->dial_after = time_msec() + REDIAL_MS;
         peer_down(peer, why);
     }
@@ -581,7 +642,8 @@ peer_time_silence(struct peer *peer)
             peer->n_heard = jsonrpc_get_received_bytes(peer->link->rpc);
             peer_silence_hear(&peer->silence);
         }
-    } else if (host && host->encap_ip[0] && host_claim_holds(own_name)) {
+    } else if (host && host->encap_ip[0] && host_claim_holds(own_name)
+               && (peer->why || !peer->awaits_turn)) {
         if (peer->why) {
             sources_check(host);
         }
@@ -604,9 +666,12 @@ peer_time_silence(struct peer *peer)
 static bool
 stranger_run(struct peer_link *link)
 {
+    if (!link->deadline) {
+        peer_link_greet(link, own_name);
+        link->deadline = time_msec() + PEER_LINK_HELLO_MS;
+    }
     jsonrpc_session_run(link->session);
-    if (!jsonrpc_session_is_alive(link->session)
-        || time_msec() >= link->deadline) {
+    if (!jsonrpc_session_is_alive(link->session)) {
         return false;
     }
     if (peer_link_exceeds(link, MAX_HELLO_BYTES)) {
@@ -614,11 +679,10 @@ stranger_run(struct peer_link *link)
                      jsonrpc_session_get_name(link->session));
         return false;
     }
-    peer_link_begin(link, own_name);
 
     struct jsonrpc_msg *msg = peer_link_receive(link);
     if (!msg) {
-        return true;
+        return time_msec() < link->deadline;
     }
     const struct json *params = peer_link_params(msg);
     bool ok = params && !strcmp(msg->method, "hello")
@@ -682,11 +746,15 @@ peers_run(void)
             peer->look = false;
             peer_dial(peer);
         }
+        if (peer->dial.stream) {
+            peer_run_dial(peer);
+        }
         if (peer->link) {
             peer_run(peer);
         }
         peer_time_silence(peer);
     }
+    start_dials();
     greeted_up();
     return reasons_changed;
 }
@@ -698,8 +766,15 @@ peer_wait(struct peer *peer)
 
     poll_timer_wait_until(due);
     peer_silence_wait(&peer->silence);
+    if (peer->dial.stream) {
+        peer_dial_wait(&peer->dial);
+        return;
+    }
     if (!peer->link) {
-        poll_timer_wait(REDIAL_MS);
+        long long int pause_ms = peer->dial_after - time_msec();
+
+        poll_timer_wait(peer->awaits_turn && peer_dial_has_room() ? 0
+                        : pause_ms > 0 ? pause_ms : REDIAL_MS);
         return;
     }
     peer_link_flush(peer->link);

@@ -20,7 +20,9 @@
 #include "agent/util/events.h"
 #include "common/appctl.h"
 #include "fatal-signal.h"
+#include "jsonrpc.h"
 #include "openvswitch/dynamic-string.h"
+#include "openvswitch/json.h"
 #include "socket-util.h"
 #include "unixctl.h"
 #include "util.h"
@@ -36,10 +38,31 @@ struct snapshot {
     struct event_source pipe;
     pid_t pid;
     struct unixctl_conn *conn;  /* Stays until it has its reply. */
-    struct ds text;             /* So far. */
+    struct ds text;             /* The serialized result, so far. */
 };
 
 static int n_children;
+
+/* unixctl would serialize a listing in the main loop, at about 10 ms for each
+ * megabyte.  So the agent is linked with a wrapper, which puts the child's
+ * result into the reply. */
+static struct json *next_result;
+
+struct jsonrpc_msg *real_create_reply(struct json *, const struct json *id)
+    __asm__("__real_jsonrpc_create_reply") __attribute__((weak));
+struct jsonrpc_msg *snapshot_create_reply(struct json *, const struct json *id)
+    __asm__("__wrap_jsonrpc_create_reply");
+
+struct jsonrpc_msg *
+snapshot_create_reply(struct json *result, const struct json *id)
+{
+    if (next_result) {
+        json_destroy(result);
+        result = next_result;
+        next_result = NULL;
+    }
+    return real_create_reply(result, id);
+}
 
 static size_t
 count_items(void)
@@ -72,7 +95,9 @@ finish(struct snapshot *s)
                                     "listing was killed; name one port, which "
                                     "takes less memory");
     } else {
-        appctl_reply_prepared(s->conn, ds_cstr(&s->text));
+        next_result = json_string_create_nocopy(ds_steal_cstr(&s->text));
+        next_result->type = JSON_SERIALIZED_OBJECT;
+        unixctl_command_reply(s->conn, NULL);
     }
     ds_destroy(&s->text);
     free(s);
@@ -105,8 +130,13 @@ run_child(int fd, pid_t parent, struct unixctl_conn *conn,
         _exit(EXIT_FAILURE);
     }
 
-    char *text = appctl_prepare(conn, writer(aux));
-    _exit(write_fully(fd, text, strlen(text), &n_written) != 0);
+    struct ds text = DS_EMPTY_INITIALIZER, result = DS_EMPTY_INITIALIZER;
+    ds_put_and_free_cstr(&text, writer(aux));
+    if (text.length && ds_last(&text) != '\n') {
+        ds_put_char(&text, '\n');
+    }
+    json_to_ds(appctl_make_result(conn, ds_cstr(&text)), 0, &result);
+    _exit(write_fully(fd, result.string, result.length, &n_written) != 0);
 }
 
 static bool
