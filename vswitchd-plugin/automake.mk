@@ -249,6 +249,8 @@ libpvrdma_agent_la_SOURCES = \
 	vswitchd-plugin/agent/peer/crowd.h \
 	vswitchd-plugin/agent/peer/data-paths.c \
 	vswitchd-plugin/agent/peer/data-paths.h \
+	vswitchd-plugin/agent/peer/far-forms.c \
+	vswitchd-plugin/agent/peer/far-forms.h \
 	vswitchd-plugin/agent/peer/far-json.c \
 	vswitchd-plugin/agent/peer/far-json.h \
 	vswitchd-plugin/agent/peer/far-share.c \

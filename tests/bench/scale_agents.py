@@ -7,6 +7,7 @@ usage: scale_agents.py HOSTS
 Runs in a bare sandbox with keys and three servers.  Each host has one port.
 """
 import contextlib
+import json
 import os
 import re
 import signal
@@ -20,7 +21,7 @@ sys.dont_write_bytecode = True
 sys.path.insert(1, str(Path(__file__).resolve().parents[1] / 'support'))
 from commands import appctl, ctl, wait_for                      # noqa: E402
 from far import ended, processor_time                           # noqa: E402
-from jobs import Job, Program, address_of, counter, define      # noqa: E402
+from jobs import Job, Program, address_of, define               # noqa: E402
 
 SANDBOX = Path(os.environ['PVRDMA_SANDBOX'])
 HOSTS = [f'h{number}' for number in range(1, int(sys.argv[1]) + 1)]
@@ -39,15 +40,38 @@ def pid_of(host, daemon):
     return int((SANDBOX / host / f'{daemon}.pid').read_text())
 
 
+def connect_to(agent):
+    control = socket.socket(socket.AF_UNIX)
+    control.connect(f'{SANDBOX}/{agent[0]}/ovs-pvrdmad.{pid_of(*agent)}.ctl')
+    return control
+
+
+def ask_all(method, *params):
+    """ovs-appctl would wait for a round of one agent after the other."""
+    request = {'id': 0, 'method': method, 'params': params}
+    with contextlib.ExitStack() as stack:
+        controls = [stack.enter_context(connect_to(agent)) for agent in AGENTS]
+        for control in controls:
+            control.send(json.dumps(request).encode())
+        return [json.loads(one.recv(4096))['result'] for one in controls]
+
+
 def sample():
     """Returns the counts of each daemon's process, which a new one lacks."""
     counts = {pid_of(*server): (0, 0, 0, processor_time(pid_of(*server)))
               for server in SERVERS}
-    for agent in AGENTS:
-        counts[pid_of(*agent)] = (counter('peer_message_sent', agent[:1]),
-                                  counter('txn_success', agent[:1]),
+    for agent, *values in zip(AGENTS, *(
+            ask_all('coverage/read-counter', name)
+            for name in ('peer_message_sent', 'txn_success'))):
+        counts[pid_of(*agent)] = (*map(int, values),
                                   processor_time(pid_of(*agent)), 0)
     return counts
+
+
+def count_links(agent):
+    """Established connections from and to the control port, 7472."""
+    table = Path(f'/proc/{pid_of(*agent)}/net/tcp').read_text()
+    return len(re.findall(r':1D30 (\S+ )?01 ', table))
 
 
 def memory_mb(agent):
@@ -94,12 +118,10 @@ def tell(programs, command):
 
 def longest_wait_ms(command):
     """Asks the first agent for its version for as long as 'command' runs."""
-    path = f'{SANDBOX}/h1/ovs-pvrdmad.{pid_of(*AGENTS[0])}.ctl'
     longest_s = 0
-    with socket.socket(socket.AF_UNIX) as agent, subprocess.Popen(
+    with connect_to(AGENTS[0]) as agent, subprocess.Popen(
             ['timeout', '60', 'on', 'h1', *command.split()],
             stdout=subprocess.DEVNULL) as listing:
-        agent.connect(path)
         while listing.poll() is None:
             started = time.monotonic()
             agent.send(b'{"id": 0, "method": "version", "params": []}')
@@ -155,11 +177,15 @@ def main():
         ctl('sync')
     with Job(PORTS, 1) as job, measured(f'all to all, {job.n_qps} QPs'):
         job.connect()
-        n_failed = job.run_round()
+        if n_failed := job.run_round():
+            print(f'{n_failed} QPs have failed', flush=True)
+    with measured('until its hosts hang up'):
+        wait_for('idle hosts', lambda: not any(map(count_links, AGENTS)), 300,
+                 pause_s=2)
     with contextlib.ExitStack() as stack:
         measure_target(stack)
         measure_listings(stack)
-    return f'{n_failed} QPs have failed' if n_failed else 0
+    return bool(n_failed)
 
 
 sys.exit(main())

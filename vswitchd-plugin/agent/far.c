@@ -27,6 +27,7 @@
 #include "agent/connect/marks.h"
 #include "agent/connect/wish-rest.h"
 #include "agent/peer/data-paths.h"
+#include "agent/peer/far-forms.h"
 #include "agent/peer/ipsec.h"
 #include "agent/peer/own-address.h"
 #include "agent/peer/peer-listener.h"
@@ -40,6 +41,7 @@
 #include "agent/ud/far-resolve.h"
 #include "agent/uplink/uplinks.h"
 #include "agent/util/history.h"
+#include "coverage.h"
 #include "openvswitch/poll-loop.h"
 #include "openvswitch/vlog.h"
 #include "sset.h"
@@ -47,6 +49,8 @@
 #include "util.h"
 
 VLOG_DEFINE_THIS_MODULE(pvrdma_far);
+
+COVERAGE_DEFINE(peer_message_malformed);
 
 static struct vlog_rate_limit rl = VLOG_RATE_LIMIT_INIT(5, 20);
 
@@ -106,7 +110,7 @@ host_down(const char *host)
  * may have ended while the message was under way. */
 struct peer_message {
     const char *method;             /* Its JSON-RPC method. */
-    far_handler *host;              /* Checks all of the message itself. */
+    far_handler *host;              /* Looks up what it is about itself. */
     far_channel_handler *channel;   /* About a channel to the sender. */
     far_binding_handler *binding;   /* About a QP pair on an open channel. */
     bool hca;                       /* Needs an open channel of path hca. */
@@ -175,6 +179,14 @@ dispatch(const struct peer_message *m, const char *host,
 static void
 message(const char *host, const char *method, const struct json *params)
 {
+    const char *wrong = far_forms_check(method, params);
+
+    if (wrong) {
+        COVERAGE_INC(peer_message_malformed);
+        VLOG_WARN_RL(&rl, "host %s: its \"%s\" has no valid \"%s\", and is "
+                     "dropped; check that host's agent", host, method, wrong);
+        return;
+    }
     for (size_t i = 0; i < ARRAY_SIZE(messages); i++) {
         if (!strcmp(method, messages[i].method)) {
             dispatch(&messages[i], host, params);

@@ -16,7 +16,7 @@ import time
 from pathlib import Path
 
 sys.dont_write_bytecode = True
-from commands import appctl, ctl, scaled, wait_for      # noqa: E402
+from commands import appctl, ctl, scaled, stopped, wait_for  # noqa: E402
 from far import metric, pid_of, relay_of, run_tests     # noqa: E402
 from jobs import Job, Program, address_of, counter      # noqa: E402
 from jobs import define, slow_agents                    # noqa: E402
@@ -154,18 +154,24 @@ def test_idle_hosts():
 
 
 def test_slow_handshake():
-    """An agent that takes seconds for a handshake is dialed only once."""
+    """An agent that takes seconds for a handshake is dialed only once, and
+    QPs, datagrams and rdma_cm wait for it."""
     define(*PORTS)
-    with Job(PORTS, 1) as job:
-        agent = pid_of('h2', 'ovs-pvrdmad')
-        os.kill(agent, signal.SIGSTOP)
-        job.connect()
-        wait_for('the late dial', lambda: 'h2 not reached' in appctl(
-            'pvrdma/history', host='h1'))
-        time.sleep(1.5)
-        assert counter('peer_dial', ['h1']) == 1
-        os.kill(agent, signal.SIGCONT)
-        assert not job.run_round()
+    with Job(PORTS, 1) as rc, Job(PORTS, 1, 'ud') as ud, \
+            Program('h2p1', 'scale-queues'), \
+            Program('h1p1', 'scale-queues', address_of('h2p1')) as initiator:
+        with stopped(pid_of('h2', 'ovs-pvrdmad')):
+            initiator.start(1)
+            for job in rc, ud:
+                job.connect()
+            ud.ranks[0].start('round')
+            wait_for('the late dial', lambda: 'h2 not reached' in appctl(
+                'pvrdma/history', host='h1'))
+            time.sleep(2)
+            assert counter('peer_dial', ['h1']) == 1
+        ud.ranks[1].start('round')
+        assert not ud.end_round() and not rc.run_round()
+        assert initiator.answer()['queues'] == 1
 
 
 def test_large_job():

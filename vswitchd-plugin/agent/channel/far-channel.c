@@ -487,8 +487,9 @@ struct channel *
 far_channel_lookup(const char *host, const struct json *params)
 {
     uint8_t uuid[TICKET_ID_SIZE];
-    struct channel *c = (far_get_bytes(params, "channel", uuid, sizeof uuid)
-                         ? channel_lookup_uuid(uuid) : NULL);
+
+    far_get_bytes(params, "channel", uuid, sizeof uuid);
+    struct channel *c = channel_lookup_uuid(uuid);
 
     return c && c->far && !strcmp(c->far->host, host) ? c : NULL;
 }
@@ -556,14 +557,10 @@ check_ends(const char *host, const struct json *params, struct ends *e)
 
     e->far.host = CONST_CAST(char *, host);
     e->far.port = CONST_CAST(char *, far_get_string(params, "from_port"));
-    if (!bridge || !e->far.port
-        || !far_get_bytes(params, "from_session", e->far.session,
-                          sizeof e->far.session)
-        || !far_get_bytes(params, "to_session", to, sizeof to)
-        || !far_get_gid(params, "from_gid", e->far.gid)
-        || !far_get_gid(params, "to_gid", e->gid)) {
-        return "the request is not understood";
-    }
+    far_get_bytes(params, "from_session", e->far.session, TICKET_ID_SIZE);
+    far_get_bytes(params, "to_session", to, sizeof to);
+    far_get_gid(params, "from_gid", e->far.gid);
+    far_get_gid(params, "to_gid", e->gid);
     e->session = far_find_session(to);
     if (!e->session || strcmp(e->session->port->bridge, bridge)) {
         return "there is no such session";
@@ -692,24 +689,14 @@ far_channel_handle_want(const char *host, const struct json *params)
         }
     }
     if (reason) {
-        uint8_t from[TICKET_ID_SIZE], to[TICKET_ID_SIZE];
+        struct json *json = json_object_create();
 
-        if (far_get_bytes(params, "from_session", from, sizeof from)
-            && far_get_bytes(params, "to_session", to, sizeof to)) {
-            struct json *json = json_object_create();
-
-            far_put_bytes(json, "to_session", from, sizeof from);
-            far_put_bytes(json, "from_session", to, sizeof to);
-            json_object_put_string(json, "reason", reason);
-            peers_send(host, "unwanted", json);
-        }
+        far_put_bytes(json, "to_session", e.far.session, TICKET_ID_SIZE);
+        json_object_put_string(json, "from_session",
+                               far_get_string(params, "to_session"));
+        json_object_put_string(json, "reason", reason);
+        peers_send(host, "unwanted", json);
     }
-}
-
-static bool
-get_lane(const struct json *params, uint32_t *lane)
-{
-    return far_get_number(params, "lane", PORT_CHANNEL_MAX_LANES - 1, lane);
 }
 
 /* May our end of 'c' have one lane more, which the other wants?  It wants it,
@@ -735,13 +722,10 @@ far_channel_handle_open(const char *host, const struct json *params)
     uint8_t uuid[TICKET_ID_SIZE];
     struct channel *c = far_channel_lookup(host, params);
     const char *reason = "the channel is not known";
-    uint32_t lane, generation;
+    uint32_t lane = far_number(params, "lane");
+    uint32_t generation = far_number(params, "generation");
 
-    if (!far_get_bytes(params, "channel", uuid, sizeof uuid)
-        || !get_lane(params, &lane)
-        || !far_get_number(params, "generation", UINT32_MAX, &generation)) {
-        return;
-    }
+    far_get_bytes(params, "channel", uuid, sizeof uuid);
     if (!c && !generation && !channel_lookup_uuid(uuid)) {
         c = accept_channel(host, params, uuid, &reason);
     } else if (!c && (registry_get_age_ms() < REGISTRY_RESUME_MS
@@ -765,12 +749,8 @@ far_channel_handle_open(const char *host, const struct json *params)
 void
 far_channel_handle_opened(struct channel *c, const struct json *params)
 {
-    uint32_t lane;
-
-    if (!get_lane(params, &lane)) {
-        return;
-    } else if (!c->hca) {
-        far_stream_dial(c, lane, params);
+    if (!c->hca) {
+        far_stream_dial(c, far_number(params, "lane"), params);
     } else if (c->far->driver && !far_channel_is_open(c)
                && far_hca_take(c, params)) {
         far_hca_hand_over(c);
@@ -783,13 +763,9 @@ far_channel_handle_opened(struct channel *c, const struct json *params)
 void
 far_channel_handle_want_lane(struct channel *c, const struct json *params)
 {
-    uint32_t n_lanes;
-
     if (c->far->driver && c->path == PORT_PATH_TCP && far_channel_is_open(c)
-        && may_grow(c)
-        && far_get_number(params, "lanes", PORT_CHANNEL_MAX_LANES,
-                          &n_lanes)) {
-        free(far_stream_want(c, n_lanes));
+        && may_grow(c)) {
+        free(far_stream_want(c, far_number(params, "lanes")));
     }
 }
 
@@ -865,11 +841,7 @@ far_channel_awaits(struct channel *c)
 void
 far_channel_handle_later(struct channel *c, const struct json *params)
 {
-    uint32_t lane;
-
-    if (get_lane(params, &lane)) {
-        far_stream_put_off(c, lane, params);
-    }
+    far_stream_put_off(c, far_number(params, "lane"), params);
 }
 
 /* The other host's endpoint noticed that a stream broke. */
@@ -878,19 +850,18 @@ far_channel_handle_broken(const char *host, const struct json *params)
 {
     struct channel *c = far_channel_lookup(host, params);
     uint8_t uuid[TICKET_ID_SIZE];
-    uint32_t lane, generation;
+    uint32_t lane = far_number(params, "lane");
+    uint32_t generation = far_number(params, "generation");
 
+    far_get_bytes(params, "channel", uuid, sizeof uuid);
     if (!c) {
         /* It may have been revoked just now; or its process ended when the
          * other host could not hear of it. */
         if (registry_get_age_ms() >= REGISTRY_RESUME_MS
-            && far_get_bytes(params, "channel", uuid, sizeof uuid)
             && !channel_lookup_uuid(uuid)) {
             refuse(host, uuid, "the channel is not known", true);
         }
-    } else if (get_lane(params, &lane)
-               && far_get_number(params, "generation", UINT32_MAX,
-                                 &generation)) {
+    } else {
         if (far_get_bool(params, "current")) {
             /* After its restart it guesses the generation by its clock. */
             generation = MAX(generation, c->generations[lane]);

@@ -149,15 +149,11 @@ send_made(const struct channel *c, unsigned int lane,
     }
 }
 
-static bool
+static void
 parse_about(const struct json *params, struct port_msg_transport *msg)
 {
-    uint32_t lane = 0;
-    bool ok = far_get_number(params, "lane", PORT_CHANNEL_MAX_LANES - 1, &lane)
-              && far_get_number(params, "attempt", UINT32_MAX, &msg->attempt);
-
-    msg->lane = lane;
-    return ok;
+    msg->lane = far_number(params, "lane");
+    msg->attempt = far_number(params, "attempt");
 }
 
 static bool
@@ -165,13 +161,14 @@ parse_made(const struct json *params, struct port_msg_transport *msg)
 {
     struct port_transport_end *end = &msg->end;
 
-    return parse_about(params, msg) && far_get_gid(params, "gid", end->gid)
-           && far_get_number(params, "lid", UINT16_MAX, &end->lid)
-           && far_get_number(params, "qpn", MAX_24_BITS, &end->qpn)
-           && far_get_number(params, "bulk_qpn", MAX_24_BITS, &end->bulk_qpn)
-           && far_get_number(params, "psn", MAX_24_BITS, &end->psn)
-           && far_get_number(params, "mtu", UINT16_MAX, &msg->mtu)
-           && far_hca_is_path_mtu(msg->mtu);
+    parse_about(params, msg);
+    far_get_gid(params, "gid", end->gid);
+    end->lid = far_number(params, "lid");
+    end->qpn = far_number(params, "qpn");
+    end->bulk_qpn = far_number(params, "bulk_qpn");
+    end->psn = far_number(params, "psn");
+    msg->mtu = far_number(params, "mtu");
+    return far_hca_is_path_mtu(msg->mtu);
 }
 
 /* --- Attempts --- */
@@ -394,9 +391,9 @@ far_transport_handle_end(struct channel *c, const struct json *params)
 {
     struct port_msg_transport msg = { .error = 0 };
 
-    if (parse_about(params, &msg) && is_current(c, &msg)
-        && far_get_number(params, "error", MAX_ERRNO, &msg.error)) {
-        finish(c, msg.lane, (int) msg.error);
+    parse_about(params, &msg);
+    if (is_current(c, &msg)) {
+        finish(c, msg.lane, (int) far_number(params, "error"));
     }
 }
 

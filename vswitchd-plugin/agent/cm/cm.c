@@ -17,6 +17,7 @@
 #include "agent/cm/cm-private.h"
 #include "agent/gateway/gateways.h"
 #include "agent/path/path.h"
+#include "agent/peer/far-forms.h"
 #include "agent/peer/far-json.h"
 #include "agent/peer/peers.h"
 #include "agent/port/denials.h"
@@ -35,8 +36,6 @@
 VLOG_DEFINE_THIS_MODULE(pvrdma_cm);
 
 static struct vlog_rate_limit rl = VLOG_RATE_LIMIT_INIT(5, 20);
-
-#define CM_MAX_TRIES 10         /* Of a message that nobody listens to. */
 
 /* How long a message waits for the connection to another host, and how many of
  * a session may. */
@@ -110,20 +109,18 @@ cm_msg_to_json(const struct port_msg_cm *msg, const struct port *port,
 static bool
 cm_msg_from_json(const struct json *json, struct port_msg_cm *msg)
 {
-    const char *data = far_get_string(json, "data");
-    size_t n_bytes = data ? strlen(data) / 2 : 0;
+    size_t n_bytes = strlen(far_get_string(json, "data")) / 2;
 
     memset(msg, 0, sizeof *msg);
     msg->hdr.flags = far_get_bool(json, "gone") ? PORT_CM_GONE : 0;
-    return far_get_gid(json, "gid", msg->own_gid)
-           && far_get_bytes(json, "endpoint", msg->own, sizeof msg->own)
-           && !port_cm_is_native(msg->own)
-           && far_get_gid(json, "peer_gid", msg->peer_gid)
-           && far_get_bytes(json, "peer", msg->peer, sizeof msg->peer)
-           && far_get_number(json, "service", UINT32_MAX, &msg->service)
-           && far_get_number(json, "tries", CM_MAX_TRIES, &msg->tries)
-           && far_get_number(json, "size", sizeof msg->data, &msg->size)
-           && n_bytes <= msg->size
+    far_get_gid(json, "gid", msg->own_gid);
+    far_get_bytes(json, "endpoint", msg->own, sizeof msg->own);
+    far_get_gid(json, "peer_gid", msg->peer_gid);
+    far_get_bytes(json, "peer", msg->peer, sizeof msg->peer);
+    msg->service = far_number(json, "service");
+    msg->tries = far_number(json, "tries");
+    msg->size = far_number(json, "size");
+    return !port_cm_is_native(msg->own) && n_bytes <= msg->size
            && far_get_bytes(json, "data", msg->data, n_bytes);
 }
 
@@ -685,7 +682,7 @@ cm_handle_far(const char *host, const struct json *params)
     const char *from = far_get_name(params, "port");
     struct port_msg_cm msg;
 
-    if (!bridge || !from || !cm_msg_from_json(params, &msg)) {
+    if (!cm_msg_from_json(params, &msg)) {
         VLOG_WARN_RL(&rl, "host %s: a connection message that is not "
                      "understood", host);
         return;
@@ -733,10 +730,9 @@ cm_handle_failed(const char *host, const struct json *params)
 {
     struct port_msg_cm msg;
     struct cm_end *end;
-    uint32_t error;
+    uint32_t error = far_number(params, "error");
 
-    if (!cm_msg_from_json(params, &msg)
-        || !far_get_number(params, "error", 4095, &error) || !error) {
+    if (!cm_msg_from_json(params, &msg)) {
         return;
     }
     HMAP_FOR_EACH_WITH_HASH (end, node, hash_id(msg.own), &ends) {
@@ -782,12 +778,13 @@ retry(const char *host)
         struct port_msg_cm msg = w->msg;
         struct cm_end *end = w->end;
         bool in_vain = w->host && !host;
-        bool for_gateway = nullable_string_is_equal(w->host, GATEWAY_HOST);
+        bool may_come = in_vain && (!strcmp(w->host, GATEWAY_HOST)
+                                    || peers_is_connecting(w->host));
 
         msg.tries += !w->host;
         stop_waiting(w);
         if (in_vain) {
-            give_back(end, &msg, for_gateway || concerns_pod(end, &msg)
+            give_back(end, &msg, may_come || concerns_pod(end, &msg)
                                  ? ENOBUFS : EHOSTUNREACH);
         } else {
             send_message(end, &msg);

@@ -109,14 +109,13 @@ departure_answer(const char *host, const char *method,
                  const struct json *params)
 {
     const struct departure *d = lookup(host, params);
-    uint32_t far_qpn = 0;
-    uint32_t qpn = 0;
 
     if (d && strcmp(method, "wish") != 0) {
         peers_send(host, "close", json_clone(d->close));
-    } else if (d && far_get_number(params, "qpn", 0xffffff, &far_qpn)
-               && far_get_number(params, "peer_qpn", 0xffffff, &qpn)) {
-        far_binding_send_await(host, d->channel, qpn, far_qpn);
+    } else if (d) {
+        far_binding_send_await(host, d->channel,
+                               far_number(params, "peer_qpn"),
+                               far_number(params, "qpn"));
     }
     return d != NULL;
 }

@@ -217,15 +217,11 @@ far_binding_send_await(const char *host, const uint8_t uuid[TICKET_ID_SIZE],
 struct wish *
 far_binding_find(const struct channel *c, const struct json *params)
 {
-    uint32_t qpn, far_qpn;
+    struct wish *w = connect_lookup(far_own_session(c),
+                                    far_number(params, "peer_qpn"));
 
-    if (!far_channel_is_open(c)
-        || !far_get_number(params, "qpn", 0xffffff, &far_qpn)
-        || !far_get_number(params, "peer_qpn", 0xffffff, &qpn)) {
-        return NULL;
-    }
-    struct wish *w = connect_lookup(far_own_session(c), qpn);
-    return w && w->peer_qpn == far_qpn
+    return far_channel_is_open(c) && w
+           && w->peer_qpn == far_number(params, "qpn")
            && (w->claimed == c->id
                || nullable_string_is_equal(w->far_host, c->far->host))
            ? w : NULL;

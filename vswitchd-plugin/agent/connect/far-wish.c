@@ -680,7 +680,7 @@ far_wish_channel_open(const struct channel *c)
 /* What the other host says of wishes. */
 
 /* Fills '*fw' from 'params'; strings borrow from it. */
-static bool
+static void
 parse_wish(const char *host, const struct json *params, struct far_wish *fw)
 {
     fw->bridge = CONST_CAST(char *, far_get_name(params, "switch"));
@@ -694,11 +694,11 @@ parse_wish(const char *host, const struct json *params, struct far_wish *fw)
     fw->hca = far_get_bool(params, "hca");
     fw->transport = far_get_bool(params, "transport");
     far_get_number(params, "binding", CHAN_MAX_BINDING, &fw->binding);
-    return fw->bridge && far_end_decode(&fw->end, host, params)
-           && far_get_number(params, "qpn", 0xffffff, &fw->qpn)
-           && far_get_number(params, "peer_qpn", 0xffffff, &fw->peer_qpn)
-           && far_get_gid(params, "peer_gid", fw->peer_gid)
-           && far_get_number(params, "qp_type", 255, &fw->qp_type);
+    far_end_decode(&fw->end, host, params);
+    far_get_gid(params, "peer_gid", fw->peer_gid);
+    fw->qpn = far_number(params, "qpn");
+    fw->peer_qpn = far_number(params, "peer_qpn");
+    fw->qp_type = far_number(params, "qp_type");
 }
 
 static struct json *
@@ -846,10 +846,7 @@ far_wish_handle_wish(const char *host, const struct json *params)
 {
     struct far_wish new = { .qpn = 0 };
 
-    if (!parse_wish(host, params, &new)) {
-        VLOG_WARN_RL(&rl, "host %s: a wish that is not understood", host);
-        return;
-    }
+    parse_wish(host, params, &new);
     far_wish_destroy(far_wish_lookup(host, new.bridge, new.end.port, new.qpn));
     if (!far_share_take(&share, host, MAX_FAR_WISHES)) {
         VLOG_WARN_RL(&rl, "host %s: too many wishes", host);
@@ -866,13 +863,9 @@ far_wish_handle_wish(const char *host, const struct json *params)
 void
 far_wish_handle_unwish(const char *host, const struct json *params)
 {
-    const char *bridge = far_get_string(params, "switch");
-    const char *port = far_get_string(params, "port");
-    uint32_t qpn;
-
-    if (bridge && port && far_get_number(params, "qpn", 0xffffff, &qpn)) {
-        far_wish_destroy(far_wish_lookup(host, bridge, port, qpn));
-    }
+    far_wish_destroy(far_wish_lookup(host, far_get_string(params, "switch"),
+                                     far_get_string(params, "port"),
+                                     far_number(params, "qpn")));
 }
 
 void
@@ -881,14 +874,12 @@ far_wish_handle_answer(const char *host, const struct json *params)
     const char *name = far_get_string(params, "port");
     const char *guest_reason = far_get_string(params, "guest_reason");
     const char *reason = far_get_string(params, "reason");
-    const struct port *port = name ? registry_lookup(name) : NULL;
-    uint32_t qpn, code;
+    const struct port *port = registry_lookup(name);
+    uint32_t qpn = far_number(params, "qpn");
+    uint32_t code = far_number(params, "answer");
     bool alive;
 
-    if (!port || !guest_reason || !reason
-        || !far_get_number(params, "qpn", 0xffffff, &qpn)
-        || !far_get_number(params, "answer", PORT_ANSWER_REFUSED, &code)
-        || !code) {
+    if (!port) {
         return;
     }
     const struct session *s = connect_find_target(port, qpn, &alive);

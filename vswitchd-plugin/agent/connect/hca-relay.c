@@ -215,14 +215,15 @@ hca_relay_take_qp(struct channel *c, const struct json *params)
     if (far_get_bool(params, "no_atomics")) {
         msg.hdr.flags = PORT_HCA_QP_NO_ATOMICS;
     }
-    if (!far_get_number(params, "qpn", 0xffffff, &msg.peer_qpn)
-        || !far_get_number(params, "peer_qpn", 0xffffff, &msg.qpn)
-        || !far_get_number(params, "state", UINT32_MAX, &msg.state)
-        || !far_get_number(params, "hca_qpn", UINT32_MAX, &msg.hca_qpn)
-        || !far_get_number(params, "psn", UINT32_MAX, &msg.psn)
-        || !far_get_number(params, "error", UINT32_MAX, &msg.error)
-        || !far_get_number(params, "to", UINT32_MAX, &msg.to)
-        || (take_goal(c, params, &msg), !port_msg_hca_qp_is_valid(&msg))) {
+    msg.peer_qpn = far_number(params, "qpn");
+    msg.qpn = far_number(params, "peer_qpn");
+    msg.state = far_number(params, "state");
+    msg.hca_qpn = far_number(params, "hca_qpn");
+    msg.psn = far_number(params, "psn");
+    msg.error = far_number(params, "error");
+    msg.to = far_number(params, "to");
+    take_goal(c, params, &msg);
+    if (!port_msg_hca_qp_is_valid(&msg)) {
         VLOG_WARN_RL(&rl, "host %s: a QP of an HCA that makes no sense",
                      c->far->host);
         return;
@@ -251,14 +252,14 @@ hca_relay_take_key(struct channel *c, const struct json *params)
 
     port_msg_init(&msg.hdr, PORT_MSG_HCA_KEY, sizeof msg, 0);
     msg.hdr.flags = PORT_HCA_KEY_WINDOWS;
-    if (!far_get_number(params, "op", UINT32_MAX, &msg.op)
-        || !far_get_number(params, "rkey", UINT32_MAX, &msg.rkey)
-        || !far_get_number(params, "hca_rkey", UINT32_MAX, &msg.hca_rkey)
-        || !far_get_number(params, "error", UINT32_MAX, &msg.error)
-        || !far_get_number(params, "qpn", 0xffffff, &msg.qpn)
-        || !far_get_number(params, "peer_qpn", 0xffffff, &msg.peer_qpn)
-        || !far_get_number(params, "number", UINT32_MAX, &msg.number)
-        || !port_msg_hca_key_is_valid(&msg)) {
+    msg.op = far_number(params, "op");
+    msg.rkey = far_number(params, "rkey");
+    msg.hca_rkey = far_number(params, "hca_rkey");
+    msg.error = far_number(params, "error");
+    msg.qpn = far_number(params, "qpn");
+    msg.peer_qpn = far_number(params, "peer_qpn");
+    msg.number = far_number(params, "number");
+    if (!port_msg_hca_key_is_valid(&msg)) {
         VLOG_WARN_RL(&rl, "host %s: a key of an HCA that makes no sense",
                      c->far->host);
         return;

@@ -108,11 +108,9 @@ marks_handle(struct session *s, const struct port_msg_hdr *hdr,
 void
 marks_handle_far(struct channel *c, const struct json *params)
 {
-    struct port_msg_marks msg = { .n_marks = 0 };
+    struct port_msg_marks msg = { .n_marks = far_number(params, "count") };
 
     if (c->path == PORT_PATH_TCP
-        && far_get_number(params, "count", PORT_MSG_MAX_MARKS, &msg.n_marks)
-        && msg.n_marks
         && far_get_bytes(params, "marks", (uint8_t *) msg.marks,
                          msg.n_marks * sizeof *msg.marks)) {
         swap_marks(&msg);

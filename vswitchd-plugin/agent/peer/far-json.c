@@ -121,3 +121,13 @@ far_put_number(struct json *object, const char *name, uint32_t value)
 {
     json_object_put(object, name, json_integer_create(value));
 }
+
+/* Returns a number that far_forms_check() has found within its bounds. */
+uint32_t
+far_number(const struct json *object, const char *name)
+{
+    uint32_t value = 0;
+
+    far_get_number(object, name, UINT32_MAX, &value);
+    return value;
+}

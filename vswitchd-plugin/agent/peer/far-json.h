@@ -7,8 +7,8 @@
 /* Members of the messages between agents, checked as they are read.
  *
  * Trust: messages come from another host.  Each getter says whether the member
- * is there and of the right form; nothing else may be read.  A boolean that is
- * not there is false. */
+ * is there and of the right form, which far-forms.h promises for those that a
+ * message must have.  A boolean that is not there is false. */
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -23,6 +23,7 @@ const char *far_get_name(const struct json *, const char *name);
 const char *far_get_string(const struct json *, const char *name);
 bool far_get_number(const struct json *, const char *name, uint32_t max,
                     uint32_t *);
+uint32_t far_number(const struct json *, const char *name);
 bool far_get_bytes(const struct json *, const char *name, uint8_t *bytes,
                    size_t size);
 bool far_get_bool(const struct json *, const char *name);

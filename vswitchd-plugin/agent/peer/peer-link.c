@@ -17,8 +17,6 @@
 #include "timeval.h"
 #include "util.h"
 
-#define PROBE_MS 2000           /* Silence after which a peer is probed. */
-
 /* Bytes that a peer may leave unread until he is cut off: he also has answers
  * to what he asks. */
 #define MAX_UNREAD (32 << 20)
@@ -51,13 +49,6 @@ peer_link_create(struct stream *stream, bool dialed)
     jsonrpc_session_set_backlog_threshold(link->session, 0, MAX_UNREAD);
     jsonrpc_session_set_probe_interval(link->session, 0);
     return link;
-}
-
-/* The peer's hello has come, or is due at once. */
-void
-peer_link_start_probes(struct peer_link *link)
-{
-    jsonrpc_session_set_probe_interval(link->session, PROBE_MS);
 }
 
 /* Closes 'link'; takes NULL. */

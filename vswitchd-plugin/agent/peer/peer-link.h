@@ -49,7 +49,6 @@ struct peer_link {
 char *peer_link_format_target(const char *scheme, const char *ip,
                               uint16_t port);
 struct peer_link *peer_link_create(struct stream *, bool dialed);
-void peer_link_start_probes(struct peer_link *);
 void peer_link_destroy(struct peer_link *);
 void peer_link_send(struct peer_link *, const char *method, struct json *);
 void peer_link_flush(struct peer_link *);

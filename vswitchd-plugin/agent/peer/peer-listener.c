@@ -23,6 +23,7 @@ VLOG_DEFINE_THIS_MODULE(pvrdma_peer_listener);
 
 static struct vlog_rate_limit rl = VLOG_RATE_LIMIT_INIT(5, 20);
 
+#define ACCEPT_BATCH 64         /* Connections without keys in one round. */
 #define PAUSE_MS 500            /* When there are no descriptors. */
 
 static struct ovs_list strangers = OVS_LIST_INITIALIZER(&strangers);
@@ -130,23 +131,27 @@ add_stranger(struct stream *stream)
     ovs_list_push_back(&strangers, &link->member.node);
 }
 
-/* Lets one stranger in.  Its handshake takes milliseconds, so the others wait
- * in the kernel while the agent serves its links. */
+/* Lets strangers in.  A TLS handshake takes milliseconds, so then all but one
+ * wait in the kernel while the agent serves its links. */
 void
 peer_listener_run(void)
 {
     if (!listener || time_msec() < accept_after) {
         return;
     }
+    for (int n = strncmp(listen_name, "pssl:", 5) ? ACCEPT_BATCH : 1; n--;) {
+        struct stream *stream;
+        int error = pstream_accept(listener, &stream);
 
-    struct stream *stream;
-    int error = pstream_accept(listener, &stream);
-    if (!error) {
+        if (error == EMFILE || error == ENFILE || error == ENOMEM
+            || error == ENOBUFS) {
+            VLOG_WARN_RL(&rl, "accept: %s", ovs_strerror(error));
+            accept_after = time_msec() + PAUSE_MS;
+        }
+        if (error) {
+            return;
+        }
         add_stranger(stream);
-    } else if (error == EMFILE || error == ENFILE || error == ENOMEM
-               || error == ENOBUFS) {
-        VLOG_WARN_RL(&rl, "accept: %s", ovs_strerror(error));
-        accept_after = time_msec() + PAUSE_MS;
     }
 }
 

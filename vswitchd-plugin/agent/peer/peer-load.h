@@ -54,4 +54,20 @@ peer_load_note_backlog(struct peer_load *load, long long int now)
     return true;
 }
 
+/* Silence after which a link is probed.  The answer has as long. */
+#define PEER_LOAD_PROBE_MS 2000
+#define PEER_LOAD_MAX_PROBE_MS 16000
+
+/* Returns that time after a round of the loop with 'work_ms'.  An agent whose
+ * rounds are long probes less, since its probes are part of its load. */
+static inline int
+peer_load_next_probe_ms(int probe_ms, long long int work_ms)
+{
+    long long int ms = probe_ms - probe_ms / 4;
+
+    ms = 8 * work_ms > ms ? 8 * work_ms : ms;
+    return ms < PEER_LOAD_PROBE_MS ? PEER_LOAD_PROBE_MS
+           : ms < PEER_LOAD_MAX_PROBE_MS ? (int) ms : PEER_LOAD_MAX_PROBE_MS;
+}
+
 #endif /* agent/peer/peer-load.h */

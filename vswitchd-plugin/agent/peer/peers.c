@@ -66,6 +66,7 @@ struct peer {
     long long int up_at;        /* time_msec() when it last came up. */
     bool greeted;               /* In this round; up at its end. */
     bool look;                  /* Has it moved?  See peers_want(). */
+    long long int wanted_at;    /* The last peers_want(). */
     long long int wanted_until; /* By this agent, which dials until then. */
     long long int kept_until;   /* The peer's own connection stays so long. */
     long long int dial_after;   /* The last dial, or its link, has failed. */
@@ -87,6 +88,8 @@ static bool secure;             /* Do we have keys? */
 static bool keys_given;         /* As options. */
 static uint64_t n_refused;      /* Peers that were not who they said. */
 static int wanted_ms = 60000;   /* A connection lives on without business. */
+static long long int round_at;  /* When peers_run() began last. */
+static int probe_ms = PEER_LOAD_PROBE_MS;
 static bool reasons_changed;    /* Since the path decision was told. */
 
 /* The last host that was refused for its certificate.  It is a problem for as
@@ -255,7 +258,6 @@ peer_run_dial(struct peer *peer)
 
     if (!error) {
         peer->link = peer_link_create(stream, true);
-        peer_link_start_probes(peer->link);
     } else if (error != EAGAIN) {
         peer_not_reached(peer, error);
     } else if (peer->dial.is_late) {
@@ -263,9 +265,16 @@ peer_run_dial(struct peer *peer)
     }
 }
 
-/* Fills the window.  A host that has failed comes after those that have not,
- * and after earlier failures.  Otherwise the order is random, since all hosts
- * of a job want their peers in the same order. */
+/* A host whose silence is being timed comes first, and a lost host last.
+ * Otherwise the order is random, since all hosts of a job want their peers in
+ * the same order. */
+static uint64_t
+peer_get_rank(const struct peer *peer)
+{
+    return (uint64_t) (peer->silence.is_lost ? 2 : !peer->why) << 32
+           | peer->rank;
+}
+
 static void
 start_dials(void)
 {
@@ -274,9 +283,7 @@ start_dials(void)
 
         LIST_FOR_EACH (peer, awake_node, &awake) {
             if (peer->awaits_turn
-                && (!next || (peer->dial_after != next->dial_after
-                              ? peer->dial_after < next->dial_after
-                              : peer->rank < next->rank))) {
+                && (!next || peer_get_rank(peer) < peer_get_rank(next))) {
                 next = peer;
             }
         }
@@ -284,6 +291,7 @@ start_dials(void)
             return;
         }
         next->awaits_turn = false;
+        next->rank = random_uint32();
 
         int error = peer_dial_start(&next->dial, next->target,
                                     sources_get(next->address));
@@ -306,7 +314,8 @@ peers_want(const char *name)
         return;
     }
     peer = peer ? peer : peer_create(name);
-    peer->wanted_until = time_msec() + wanted_ms;
+    peer->wanted_at = time_msec();
+    peer->wanted_until = peer->wanted_at + wanted_ms;
     peer->look = peer->link != NULL;
     if (!peer->look) {
         peer_dial(peer);
@@ -390,6 +399,17 @@ peers_makes_streams(const char *name)
 
     return peer && peer->up && time_msec() < MAX(peer->load.progress_until,
                                                  peer->load.behind_until);
+}
+
+/* Does the connection to 'name' wait only for this agent's window, or for a
+ * handshake with a host whose kernel has answered? */
+bool
+peers_is_connecting(const char *name)
+{
+    const struct peer *peer = peer_lookup(name);
+
+    return peer && !peer->up && !peer->silence.is_lost
+           && (peer->dial.has_tcp || !peer->why || (peer->link && secure));
 }
 
 /* See peer-silence.h. */
@@ -510,7 +530,6 @@ handle_hello(struct peer_link *link, const struct json *params,
     parking_leave(&peer->parking);
     peer_close(peer);
     peer->link = link;
-    peer_link_start_probes(link);
     peer->kept_until = time_msec() + wanted_ms;
     if (peer->up) {
         peer->up = false;       /* What was under way on the old one is. */
@@ -605,6 +624,7 @@ peer_run(struct peer *peer)
 {
     struct peer_link *link = peer->link;
 
+    jsonrpc_session_set_probe_interval(link->session, probe_ms);
     jsonrpc_session_run(link->session);
     if (!jsonrpc_session_is_connected(link->session)) {
         int error = jsonrpc_session_get_last_error(link->session);
@@ -612,6 +632,9 @@ peer_run(struct peer *peer)
 
         peer_close(peer);
         peer->dial_after = dialed ? time_msec() + REDIAL_MS : 0;
+        if (error && time_msec() > peer->wanted_at + wanted_ms / 4) {
+            peer->wanted_until = 0;     /* It may have hung up for idleness. */
+        }
         if (peer->up) {
             peer_down(peer, "the connection was closed");
         } else {
@@ -711,6 +734,7 @@ peers_run(void)
     struct peer *peer;
     struct peer_link *link;
 
+    round_at = time_msec();
     peer_listener_run();
     STRANGER_FOR_EACH_SAFE (link) {
         if (!stranger_run(link)) {
@@ -803,6 +827,7 @@ peers_wait(void)
         peer_wait(peer);
     }
     parking_wait();
+    probe_ms = peer_load_next_probe_ms(probe_ms, time_msec() - round_at);
 }
 
 /* Configuring. */

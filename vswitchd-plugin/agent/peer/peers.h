@@ -86,6 +86,7 @@ bool peers_has_level(const char *host, unsigned int level);
 void peers_note_backlog(const char *host);
 void peers_note_stream(const char *host);
 bool peers_is_behind(const char *host);
+bool peers_is_connecting(const char *host);
 bool peers_makes_streams(const char *host);
 
 #endif /* agent/peer/peers.h */

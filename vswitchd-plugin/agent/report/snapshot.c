@@ -97,7 +97,7 @@ finish(struct snapshot *s)
     } else {
         next_result = json_string_create_nocopy(ds_steal_cstr(&s->text));
         next_result->type = JSON_SERIALIZED_OBJECT;
-        unixctl_command_reply(s->conn, NULL);
+        appctl_reply(s->conn, NULL);
     }
     ds_destroy(&s->text);
     free(s);

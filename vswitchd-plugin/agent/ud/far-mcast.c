@@ -392,11 +392,8 @@ set_far_sender(const char *host, const struct json *params, bool sends)
     struct far_end end;
     uint8_t mgid[16];
 
-    if (!far_get_name(params, "switch") || !far_end_decode(&end, host, params)
-        || !far_get_gid(params, "mgid", mgid) || mgid[0] != 0xff) {
-        VLOG_WARN_RL(&rl, "host %s: a group that is not understood", host);
-        return;
-    }
+    far_end_decode(&end, host, params);
+    far_get_gid(params, "mgid", mgid);
     far_sender_destroy(far_sender_lookup(host, end.session, mgid));
     if (!sends) {
         return;
@@ -462,11 +459,8 @@ far_mcast_handle_members(const char *host, const struct json *params)
                                                "members");
     uint8_t session[TICKET_ID_SIZE], mgid[16];
 
-    if (!array || array->type != JSON_ARRAY
-        || !far_get_bytes(params, "session", session, sizeof session)
-        || !far_get_gid(params, "mgid", mgid)) {
-        return;
-    }
+    far_get_bytes(params, "session", session, sizeof session);
+    far_get_gid(params, "mgid", mgid);
     struct far_mcast *fm = find_sender(session, mgid);
     struct far_host *fh = fm ? shash_find_data(&fm->hosts, host) : NULL;
     if (fh) {

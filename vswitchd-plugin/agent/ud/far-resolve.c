@@ -25,8 +25,6 @@
 
 VLOG_DEFINE_THIS_MODULE(pvrdma_far_resolve);
 
-static struct vlog_rate_limit rl = VLOG_RATE_LIMIT_INIT(5, 20);
-
 /* How long a QP waits for an answer. */
 #define WAIT_MS 3000
 
@@ -218,16 +216,12 @@ far_resolve_handle_resolve(const char *host, const struct json *params)
     const struct session *target = NULL;
     struct far_end from;
     uint8_t peer_gid[16];
-    uint32_t qpn, peer_qpn;
+    uint32_t qpn = far_number(params, "qpn");
+    uint32_t peer_qpn = far_number(params, "peer_qpn");
     const char *reason;
 
-    if (!bridge || !far_end_decode(&from, host, params)
-        || !far_get_number(params, "qpn", 0xffffff, &qpn)
-        || !far_get_gid(params, "peer_gid", peer_gid)
-        || !far_get_number(params, "peer_qpn", 0xffffff, &peer_qpn)) {
-        VLOG_WARN_RL(&rl, "host %s: a resolve that is not understood", host);
-        return;
-    }
+    far_end_decode(&from, host, params);
+    far_get_gid(params, "peer_gid", peer_gid);
     const struct port *port = far_held_find_port(bridge, from.port, peer_gid);
     if (!port) {
         reason = "no port has this GID";
@@ -254,6 +248,7 @@ far_resolve_handle_resolve(const char *host, const struct json *params)
     if (target) {
         far_put_bytes(json, "target", target->ticket_id, TICKET_ID_SIZE);
     } else {
+        VLOG_DBG("host %s: resolve for %s: %s", host, from.port, reason);
         json_object_put_string(json, "reason", reason);
     }
     peers_send(host, "resolved", json);
@@ -265,15 +260,12 @@ far_resolve_handle_resolved(const char *host, const struct json *params)
     uint8_t session[TICKET_ID_SIZE], target[TICKET_ID_SIZE], peer_gid[16];
     const char *reason = far_get_string(params, "reason");
     bool found = far_get_bytes(params, "target", target, sizeof target);
-    uint32_t qpn, peer_qpn;
+    uint32_t qpn = far_number(params, "qpn");
+    uint32_t peer_qpn = far_number(params, "peer_qpn");
     struct resolve *r;
 
-    if (!far_get_bytes(params, "session", session, sizeof session)
-        || !far_get_number(params, "qpn", 0xffffff, &qpn)
-        || !far_get_gid(params, "peer_gid", peer_gid)
-        || !far_get_number(params, "peer_qpn", 0xffffff, &peer_qpn)) {
-        return;
-    }
+    far_get_bytes(params, "session", session, sizeof session);
+    far_get_gid(params, "peer_gid", peer_gid);
     LIST_FOR_EACH_SAFE (r, wait_node, &waiting) {
         if (r->qpn != qpn || r->peer_qpn != peer_qpn || r->found
             || strcmp(r->far.host, host)
@@ -303,10 +295,8 @@ far_resolve_handle_unwanted(const char *host, const struct json *params)
     uint8_t from[TICKET_ID_SIZE], to[TICKET_ID_SIZE];
     struct resolve *r;
 
-    if (!far_get_bytes(params, "from_session", from, sizeof from)
-        || !far_get_bytes(params, "to_session", to, sizeof to)) {
-        return;
-    }
+    far_get_bytes(params, "from_session", from, sizeof from);
+    far_get_bytes(params, "to_session", to, sizeof to);
     LIST_FOR_EACH_SAFE (r, wait_node, &waiting) {
         if (r->found && !strcmp(r->far.host, host)
             && !memcmp(r->far.session, from, sizeof from)
@@ -336,7 +326,8 @@ far_resolve_run(void)
     while ((r = oldest()) && now >= r->deadline) {
         if (now < r->asked_at + PEER_LOAD_MAX_WAIT_MS
             && (r->found ? peers_makes_streams(r->far.host)
-                         : peers_is_behind(r->far.host))) {
+                         : peers_is_behind(r->far.host)
+                           || peers_is_connecting(r->far.host))) {
             r->deadline = now + WAIT_MS;
             ovs_list_remove(&r->wait_node);
             ovs_list_push_back(&waiting, &r->wait_node);
