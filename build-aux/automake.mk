@@ -30,6 +30,7 @@ EXTRA_DIST += \
 	build-aux/unpack-ovn \
 	build-aux/unpack-promtool \
 	build-aux/unpack-rdma-core-tests \
+	build-aux/unrun-lines \
 	build-aux/with-ccache
 
 # The line of --version that names the commit; empty if that is unknown.  The

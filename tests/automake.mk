@@ -82,6 +82,7 @@ TESTSUITE_HELPERS = \
 	tests/support/played_qemu.py \
 	tests/support/played_vm.py \
 	tests/support/vm_nvme.py \
+	tests/support/port_messages.py \
 	tests/support/port_client.py \
 	tests/support/sealed.h \
 	tests/support/cunit-run.h \
@@ -89,6 +90,7 @@ TESTSUITE_HELPERS = \
 	tests/support/runner.py \
 	tests/support/sample_guest.py \
 	tests/support/sample_qemu.py \
+	tests/support/trust_table.py \
 	tests/support/verbs_peer.py \
 	tests/support/vm_samples.py \
 	tests/system/abbreviations.py \
@@ -106,6 +108,7 @@ TESTSUITE_HELPERS = \
 	tests/system/agent/doctor.py \
 	tests/system/agent/played-qemu.py \
 	tests/system/agent/founding.py \
+	tests/system/agent/guest-refusals.py \
 	tests/system/agent/lost-conditions.py \
 	tests/system/agent/metrics.py \
 	tests/system/agent/monitoring.py \
@@ -167,6 +170,7 @@ TESTSUITE_HELPERS = \
 	tests/system/multihost/far-descriptors.py \
 	tests/system/multihost/far-impostor.py \
 	tests/system/multihost/far-keys.py \
+	tests/system/multihost/far-refusals.py \
 	tests/system/multihost/far-reset.py \
 	tests/system/multihost/far-rows.py \
 	tests/system/multihost/far-travels.py \
@@ -308,6 +312,7 @@ EXTRA_DIST += \
 	tests/release/stored.py \
 	tests/release/versions.py
 EXTRA_DIST += $(TESTSUITE_AT) $(TESTSUITE_HELPERS) $(GUESTS) \
+	tests/untrusted-files \
 	tests/allowed-skips \
 	tests/atlocal.in \
 	tests/configure.m4 \

@@ -66,6 +66,12 @@ jobs:
         with:
           fetch-depth: 0                # The releases are built from history.
       - uses: mamba-org/setup-micromamba@v2
+      - if: matrix.stage == 'fuzz'
+        uses: actions/cache@v5
+        with:
+          path: ~/.cache/ovs-pvrdma/fuzz
+          key: fuzz-${{ github.run_id }}
+          restore-keys: fuzz-
       - run: ./quickstart check ${FULL:+"$FULL"} --stages "$STAGE"
         env:
           PVRDMA_CI: 'yes'
@@ -73,7 +79,10 @@ jobs:
         uses: actions/upload-artifact@v6
         with:
           name: log-${{ matrix.stage }}
-          path: _build/log/*.log
+          path: |
+            _build/log/*.log
+            _build/clang/tests/fuzz/*.crash-*
+            _build/clang/tests/fuzz/*.log
 
   artifacts:
     runs-on: ubuntu-latest

@@ -431,8 +431,7 @@ get_requester(struct qp *qp, const struct export_qp *x)
     }
     if (chan_psn_diff(high, psn) < 0 || n_queued < n_sent
         || x->sent_ofs != (uint64_t) n_ahead << r->psn_shift
-        || (x->sent_ofs && (!x->n_sends
-                            || x->sent_ofs >= sq_entry(qp, 0)->length))
+        || (x->sent_ofs && x->sent_ofs >= sq_entry(qp, 0)->length)
         || (x->held && x->n_before_held > x->n_sends)) {
         return EINVAL;
     }

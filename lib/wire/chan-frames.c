@@ -56,7 +56,7 @@ check_records(const struct chan_frame *frame, const uint8_t *bytes)
     return record.ext && record.next == frame->head_size
            && record.payloads_end == start + frame->payload_size
            && (frame->kind == CHAN_FRAME_DATA
-               || (record.payload == start && frame->payload_size
+               || (frame->payload_size
                    && chan_length(record.hdr.w0) == frame->payload_size));
 }
 

@@ -79,6 +79,8 @@ CONFORMANCE_SOURCES = \
 	tests/conformance/hostile/hostile-witness.c \
 	tests/conformance/hostile/hostile.c \
 	tests/conformance/hostile/hostile.h \
+	tests/conformance/hostile/lies.c \
+	tests/conformance/path/import.c \
 	tests/conformance/path/lanes.c \
 	tests/conformance/harness/main.c \
 	tests/conformance/endpoint/manners.c \
@@ -117,7 +119,9 @@ CONFORMANCE_SOURCES = \
 	tests/conformance/vm/vm-arena.h \
 	tests/conformance/vm/vm-array.c \
 	tests/conformance/vm/vm-array.h \
+	tests/conformance/vm/vm-bounds.c \
 	tests/conformance/vm/vm-commands.c \
+	tests/conformance/vm/vm-damage.c \
 	tests/conformance/vm/vm-direct.c \
 	tests/conformance/vm/vm-doorbells.c \
 	tests/conformance/vm/vm-events.c \

@@ -5,23 +5,94 @@
 
 #include "fuzz/agent.h"
 
+#include <errno.h>
 #include <ftw.h>
 #include <sys/socket.h>
 #include <sys/un.h>
 
 #include "agent/channel/channel.h"
+#include "agent/cluster/cluster.h"
+#include "agent/cluster/last-view.h"
 #include "agent/config/ovs-view.h"
 #include "agent/connect/connect.h"
+#include "agent/far.h"
 #include "agent/observers.h"
+#include "agent/peer/peer-dial.h"
 #include "agent/port/registry.h"
 #include "agent/port/session.h"
+#include "agent/uplink/uplinks.h"
 #include "agent/util/events.h"
-#include "base/fd-msg.h"
 #include "fuzz/fuzz.h"
+#include "openvswitch/json.h"
 #include "openvswitch/vlog.h"
 #include "util.h"
 
 static char dir[] = "/tmp/pvrdma-fuzz-XXXXXX";
+static bool uplink_is_up;
+
+#define HOST(NAME) \
+    "{'name':'" NAME "','encap_ip':'-','features':['map',[['paths','hca']]]}"
+#define ROW(NAME, REST) "{'switch':'dvs0','host':'" NAME "'," REST "}"
+#define BINDING(NAME) ROW(NAME, "'port':'p" NAME "','up':true," \
+                                "'options':['map',[['hca','trusted']]]")
+static char database[] =
+    "{'Host':[" HOST("a") "," HOST("z") "],"
+    "'Uplink':[" ROW("a", "'state':'up'") "," ROW("z", "'state':'up'") "],"
+    "'Port_Binding':[" BINDING("a") "," BINDING("z") "],"
+    "'Port_Gid':[" ROW("a", "'port':'pa','gid':'fd00::a'") ","
+                   ROW("z", "'port':'pz','gid':'fd00::b'") "],"
+    "'Native_Endpoint':[{'switch':'dvs0','gid':'::ffff:10.0.0.9'}]}";
+
+FUZZ_WRAP(cluster_is_complete);
+FUZZ_WRAP(hca_state_read);
+FUZZ_WRAP(peer_dial_start);
+
+bool
+wrap_cluster_is_complete(void)
+{
+    return true;
+}
+
+char *
+wrap_hca_state_read(const char *sysfs, const struct uplink_options *options,
+                    const struct hca_state *last, unsigned int turn,
+                    struct hca_state *state)
+{
+    state->present = state->has_gid = true;
+    state->mtu = 1024;
+    state->gids[0] = (struct hca_gid) { { [10] = 0xff, 0xff, 10, 0, 0, 3 },
+                                        .v2 = true };
+    state->n_gids = 1;
+    return uplink_is_up ? NULL : xstrdup("the link is down");
+}
+
+int
+wrap_peer_dial_start(struct peer_dial *dial, const char *target,
+                     const struct in6_addr *source)
+{
+    return ECONNREFUSED;
+}
+
+void
+fuzz_agent_set_uplink(bool up)
+{
+    struct smap options = SMAP_CONST1(&options, "device", "hca0");
+    struct uplink_config config = { .name = "u1", .bridge = "dvs0",
+                                    .options = &options };
+    struct shash configs = SHASH_INITIALIZER(&configs);
+
+    uplink_is_up = up;
+    shash_add(&configs, config.name, &config);
+    uplinks_configure(&configs);
+    shash_destroy(&configs);
+    registry_refresh();
+}
+
+bool
+fuzz_agent_has_uplink(void)
+{
+    return uplink_is_up;
+}
 
 static int
 remove_entry(const char *path, const struct stat *s OVS_UNUSED,
@@ -45,6 +116,9 @@ const char *
 fuzz_agent_init(void)
 {
     vlog_set_levels(NULL, VLF_ANY_DESTINATION, VLL_OFF);
+    if (getenv("PVRDMA_FUZZ_LOG")) {
+        vlog_set_levels(NULL, VLF_CONSOLE, VLL_DBG);
+    }
     FUZZ_CHECK(mkdtemp(dir));
     FUZZ_CHECK(!setenv("OVS_DBDIR", dir, 1) && !setenv("OVS_RUNDIR", dir, 1));
     FUZZ_CHECK(!events_init());
@@ -75,13 +149,25 @@ fuzz_agent_add_port(struct shash *configs, const char *name)
     return config;
 }
 
-/* Gives the agent the ports in 'configs', and destroys 'configs'. */
+/* Gives the agent its cluster and the ports in 'configs', which it takes. */
 void
 fuzz_agent_set_ports(struct shash *configs)
 {
     registry_update(configs);
     port_configs_clear(configs);
     shash_destroy(configs);
+
+    for (char *p = database; (p = strchr(p, '\''));) {
+        *p = '"';
+    }
+
+    struct json *json = json_from_string(database);
+    last_view_configure("m", "instance", "");
+    FUZZ_CHECK(last_view_restore(json));
+    json_destroy(json);
+    registry_set_host_name("m");
+    registry_refresh();
+    far_init();
 }
 
 /* Runs the part of the agent's main loop that serves guests. */
@@ -108,6 +194,7 @@ fuzz_agent_check_clean(uint64_t fds)
                    && !port->qps.n_qpns);
     }
     FUZZ_CHECK(fuzz_fds_are(fds));
+    fuzz_guest_forget();
 }
 
 /* Returns a new connection to the socket of 'port'. */
@@ -121,41 +208,4 @@ fuzz_guest_connect(const char *port)
     snprintf(un.sun_path, sizeof un.sun_path, "%s/pvrdma/%s/sock", dir, port);
     FUZZ_CHECK(!connect(sock, (struct sockaddr *) &un, sizeof un));
     return sock;
-}
-
-/* Sends a packet with 'n_fds' copies of 'fd', at most 8. */
-void
-fuzz_guest_send(int sock, const void *data, size_t size, int fd, size_t n_fds)
-{
-    const int fds[] = { fd, fd, fd, fd, fd, fd, fd, fd };
-    struct fd_msg m;
-
-    sendmsg(sock, fd_msg_out(&m, data, size, fds, n_fds),
-            MSG_DONTWAIT | MSG_NOSIGNAL);
-}
-
-/* Receives a packet and checks its form.  Returns false if there is none.  The
- * caller closes 'packet->fd'. */
-bool
-fuzz_guest_receive(int sock, struct fuzz_packet *packet)
-{
-    int fds[PORT_MSG_MAX_FDS] = { -1 };
-    struct fd_msg m;
-    ssize_t size = recvmsg(sock, fd_msg_in(&m, packet->bytes,
-                                           sizeof packet->bytes,
-                                           PORT_MSG_MAX_FDS),
-                           MSG_DONTWAIT | MSG_CMSG_CLOEXEC);
-
-    if (size <= 0) {
-        return false;
-    }
-
-    size_t n_fds = fd_msg_take(&m, fds);
-    FUZZ_CHECK(!port_msg_validate(packet->bytes, size, n_fds,
-                                  PORT_MSG_FROM_AGENT));
-    packet->fd = fds[0];
-    for (size_t i = 1; i < n_fds; i++) {
-        close(fds[i]);
-    }
-    return true;
 }

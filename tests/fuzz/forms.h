@@ -31,7 +31,7 @@ fuzz_find_form(uint16_t type, enum port_msg_from from,
         uint8_t bytes[PORT_MSG_MAX_SIZE];
     } packet = { .bytes = { 0 } };
 
-    for (size_t size = sizeof packet.hdr; size <= sizeof packet; size++) {
+    for (size_t size = sizeof packet.hdr; size <= sizeof packet; size += 4) {
         for (unsigned int i = 0; i < 2 * (PORT_MSG_MAX_FDS + 1); i++) {
             port_msg_init(&packet.hdr, type, size, i % 2);
             if (!port_msg_validate(&packet, size, i / 2, from)) {
@@ -56,6 +56,23 @@ fuzz_find_forms(enum port_msg_from from,
         }
     }
     return n;
+}
+
+/* Returns the form of 'type', or some other if 'from' has no such message.  A
+ * program asks for one direction only. */
+static inline const struct fuzz_form *
+fuzz_get_form(uint8_t type, enum port_msg_from from)
+{
+    static struct fuzz_form forms[FUZZ_MAX_FORMS];
+    static size_t n;
+
+    n = n ? n : fuzz_find_forms(from, forms);
+    for (size_t i = 0; i < n; i++) {
+        if (forms[i].type == type) {
+            return &forms[i];
+        }
+    }
+    return &forms[n ? type % n : 0];
 }
 
 #endif /* tests/fuzz/forms.h */

@@ -19,8 +19,6 @@
 
 static char dir[64];
 static int listener;
-static struct fuzz_form forms[FUZZ_MAX_FORMS];
-static size_t n_forms;
 static uint32_t sum;            /* Of all bytes that callbacks saw. */
 static uint32_t last_xid;       /* Of the endpoint's requests. */
 
@@ -271,7 +269,6 @@ LLVMFuzzerInitialize(int *argc, char ***argv)
     listener = socket(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0);
     FUZZ_CHECK(!bind(listener, (struct sockaddr *) &un, sizeof un));
     FUZZ_CHECK(!listen(listener, 16));
-    n_forms = fuzz_find_forms(PORT_MSG_FROM_AGENT, forms);
     return 0;
 }
 
@@ -304,7 +301,8 @@ send_packet(int sock, const void *data, size_t size, unsigned int n_fds)
 static void
 send_something(int sock, struct fuzz_input *in)
 {
-    const struct fuzz_form *form = &forms[fuzz_u8(in) % n_forms];
+    const struct fuzz_form *form = fuzz_get_form(fuzz_u8(in),
+                                                 PORT_MSG_FROM_AGENT);
     uint8_t how = fuzz_u8(in);
     union {
         struct port_msg_hdr hdr;
@@ -317,8 +315,8 @@ send_something(int sock, struct fuzz_input *in)
         size = sizeof packet.hdr;       /* An error. */
         n_fds = 0;
     }
-    fuzz_bytes(in, &packet, size < 200 ? size : 200);
-    memset(packet.bytes + (size < 200 ? size : 200), how, sizeof packet - 200);
+    memset(&packet, how, sizeof packet);
+    fuzz_bytes(in, &packet, fuzz_u8(in));
     packet.hdr.size = how & 4 ? packet.hdr.size : size;
     packet.hdr.type = form->type;
     packet.hdr.xid = how & 8 ? packet.hdr.xid : form->request ? last_xid : 0;

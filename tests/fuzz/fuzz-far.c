@@ -3,8 +3,8 @@
  */
 
 /* The control connections between agents.  Three other hosts send any method
- * with any members, while honest guests connect, resolve and send, time
- * passes, and streams and the uplink come and go.
+ * with any members, while guests connect, resolve, send and now and then lie,
+ * time passes, and streams and the uplink come and go.
  *
  * No host may end a guest's session, reach a port of another VLAN, get a
  * channel in the name of a port that it does not hold, or end another host's
@@ -23,13 +23,11 @@
 #include <sys/syscall.h>
 
 #include "agent/channel/far-channel-private.h"
-#include "agent/cluster/cluster.h"
-#include "agent/cluster/last-view.h"
+#include "agent/config/host-config.h"
 #include "agent/config/ovs-view.h"
 #include "agent/connect/wish.h"
 #include "agent/far.h"
 #include "agent/peer/far-json.h"
-#include "agent/peer/peer-dial.h"
 #include "agent/peer/peer-link.h"
 #include "agent/peer/peer-listener.h"
 #include "agent/peer/relay.h"
@@ -37,7 +35,6 @@
 #include "agent/port/registry.h"
 #include "agent/port/session.h"
 #include "agent/stream/guest-socket.h"
-#include "agent/uplink/uplinks.h"
 #include "agent/util/history.h"
 #include "fuzz/agent.h"
 #include "fuzz/clock.h"
@@ -117,21 +114,7 @@ static const struct method {
     { "hello", "version host", false },
 };
 
-/* This host is "m": "a" drives its channels to it, and it drives those to "z".
- * The database does not know "x".  No address can be dialed. */
-#define HOST(NAME) \
-    "{'name':'" NAME "','encap_ip':'-','features':['map',[['paths','hca']]]}"
-#define ROW(NAME, REST) "{'switch':'dvs0','host':'" NAME "'," REST "}"
-#define BINDING(NAME) ROW(NAME, "'port':'p" NAME "','up':true," \
-                                "'options':['map',[['hca','trusted']]]")
-static char database[] =
-    "{'Host':[" HOST("a") "," HOST("z") "],"
-    "'Uplink':[" ROW("a", "'state':'up'") "," ROW("z", "'state':'up'") "],"
-    "'Port_Binding':[" BINDING("a") "," BINDING("z") "],"
-    "'Port_Gid':[" ROW("a", "'port':'pa','gid':'fd00::a'") ","
-                   ROW("z", "'port':'pz','gid':'fd00::b'") "],"
-    "'Native_Endpoint':[]}";
-
+/* The database does not know "x". */
 static struct host {
     const char *name;
     const char *port;           /* Its only port. */
@@ -147,6 +130,7 @@ static struct guest {
     const struct port *port;    /* It is the port's only guest. */
     int sock;                   /* -1: it has no session. */
     uint32_t channel;           /* The last channel that it received. */
+    bool has_lied;              /* So its later messages may be wrong too. */
 } guests[N_GUESTS];
 
 /* The channels that hosts name.  The agent's latest of path tcp and hca
@@ -189,41 +173,13 @@ static const struct host_config own_host = {
     .name = "m", .direct_streams = SETTING_TRUE,
 };
 static char *control_name, *listener_name;
-static bool uplink_is_up;
 static int pidfd;
 
 /* The agent's surroundings. */
 
-__typeof__(cluster_is_complete) __wrap_cluster_is_complete;
-__typeof__(hca_state_read) __wrap_hca_state_read;
-__typeof__(peer_dial_start) __wrap_peer_dial_start;
 __typeof__(relay_start) __wrap_relay_start;
 __typeof__(tunnel_dial) __wrap_tunnel_dial;
 __typeof__(tunnel_expect) __wrap_tunnel_expect;
-
-bool
-__wrap_cluster_is_complete(void)
-{
-    return true;
-}
-
-char *
-__wrap_hca_state_read(const char *sysfs, const struct uplink_options *options,
-                      const struct hca_state *last, unsigned int turn,
-                      struct hca_state *state)
-{
-    state->present = state->has_gid = true;
-    state->mtu = 1024;
-    return uplink_is_up ? NULL : xstrdup("the link is down");
-}
-
-/* No host answers when the agent dials. */
-int
-__wrap_peer_dial_start(struct peer_dial *dial, const char *target,
-                       const struct in6_addr *source)
-{
-    return ECONNREFUSED;
-}
 
 int
 __wrap_relay_start(int stream_fd, const struct port *port, int *guest_fd)
@@ -267,21 +223,6 @@ finish_tunnel(int error)
     }
 }
 
-static void
-set_uplink(bool up)
-{
-    struct smap options = SMAP_CONST1(&options, "device", "hca0");
-    struct uplink_config config = { .name = "u1", .bridge = "dvs0",
-                                    .options = &options };
-    struct shash configs = SHASH_INITIALIZER(&configs);
-
-    uplink_is_up = up;
-    shash_add(&configs, config.name, &config);
-    uplinks_configure(&configs);
-    shash_destroy(&configs);
-    registry_refresh();
-}
-
 int
 LLVMFuzzerInitialize(int *argc, char ***argv)
 {
@@ -303,17 +244,6 @@ LLVMFuzzerInitialize(int *argc, char ***argv)
         config->vlan = i == ISOLATED;
     }
     fuzz_agent_set_ports(&configs);
-
-    for (char *p = database; *p; p++) {
-        *p = *p == '\'' ? '"' : *p;
-    }
-    struct json *json = json_from_string(database);
-    last_view_configure(own_host.name, "instance", "");
-    FUZZ_CHECK(last_view_restore(json));
-    json_destroy(json);
-    registry_set_host_name(own_host.name);
-    registry_refresh();
-    far_init();
 
     for (size_t i = 0; i < N_GUESTS; i++) {
         guests[i] = (struct guest) { registry_lookup(ports[i]), -1, 0 };
@@ -368,9 +298,12 @@ guest_open(struct guest *g)
 
     g->sock = fuzz_guest_connect(g->port->name);
     g->channel = 0;
+    g->has_lied = false;
     GUEST_SEND(g, hello, PORT_MSG_HELLO, 1,
                .hdr.flags = PORT_HELLO_HCA | PORT_HELLO_MARKS
-                            | PORT_HELLO_SOCKETS | PORT_HELLO_RATE,
+                            | PORT_HELLO_SOCKETS | PORT_HELLO_RATE
+                            | (g == &guests[1]) * (PORT_HELLO_VM
+                                                   | PORT_HELLO_LEAVE),
                .magic = PORT_MSG_MAGIC, .version_min = PORT_MSG_VERSION,
                .version_max = PORT_MSG_VERSION_FAULTS);
     GUEST_SEND(g, lease, PORT_MSG_LEASE, 2, .kind = PORT_LEASE_QP,
@@ -507,7 +440,14 @@ guest_receive(struct guest *g)
             close(packet.fd);
         }
     }
-    FUZZ_CHECK(!get_session(g)->dead);
+    if (g->has_lied) {
+        run_agent();
+    }
+    if (g->has_lied && !g->port->n_sessions) {
+        guest_close(g);
+    } else {
+        FUZZ_CHECK(!get_session(g)->dead);
+    }
 }
 
 /* Hosts. */
@@ -806,13 +746,17 @@ run_step(struct fuzz_input *in)
         fuzz_now_ms += 25 << fuzz_u8(in) % 13;
         break;
     case 4:
-        set_uplink(!uplink_is_up);
+        fuzz_agent_set_uplink(!fuzz_agent_has_uplink());
         break;
     case 5:
         finish_tunnel(ETIMEDOUT);
         break;
     case 6: case 7:
         finish_tunnel(0);
+        break;
+    case 13:
+        fuzz_guest_say(s.guest->sock, in);
+        s.guest->has_lied = true;
         break;
     default:
         guest_act(&s, in);
@@ -830,7 +774,7 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     fuzz_now_ms += REGISTRY_RESUME_MS;
     far_configure(&own_host);
     peer_listener_configure(listener_name);
-    set_uplink(true);
+    fuzz_agent_set_uplink(true);
     for (size_t i = 0; i < N_CHANNELS; i++) {
         channels[i] = (struct named_channel) { .uuid = { 1 + i } };
     }

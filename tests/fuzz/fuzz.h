@@ -32,6 +32,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
         }                                                               \
     } while (0)
 
+/* Declares real_NAME() and wrap_NAME() for the linker's --wrap=NAME. */
+#define FUZZ_WRAP(NAME)                                                 \
+    __typeof__(NAME) real_##NAME __asm__("__real_" #NAME),              \
+                     wrap_##NAME __asm__("__wrap_" #NAME)
+
 struct fuzz_input {
     const uint8_t *p;
     size_t left;
@@ -57,6 +62,23 @@ fuzz_u8(struct fuzz_input *in)
     uint8_t x;
     fuzz_bytes(in, &x, sizeof x);
     return x;
+}
+
+static inline uint16_t
+fuzz_u16(struct fuzz_input *in)
+{
+    uint16_t x;
+    fuzz_bytes(in, &x, sizeof x);
+    return x;
+}
+
+/* Returns a small number, or one beside a power of two. */
+static inline uint32_t
+fuzz_edge(struct fuzz_input *in)
+{
+    uint8_t x = fuzz_u8(in);
+
+    return x < 124 ? x % 8 : (UINT64_C(1) << (x - 124) / 4) + x % 4 - 2;
 }
 
 static inline uint32_t

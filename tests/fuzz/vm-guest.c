@@ -4,7 +4,8 @@
 #include "fuzz/vm-guest.h"
 
 #include "frontend/vm/vm-private.h"
-#include "support/fake-agent/fake-agent.h"
+#include "fuzz/vm-calls.h"
+#include "support/vm-mad.h"
 #include "verbs/qp.h"
 
 #define PAGE ((size_t) DRV_PAGE_SIZE)
@@ -12,20 +13,30 @@
 #define RIGHTS (ACCESS_LOCAL_WRITE | ACCESS_REMOTE_WRITE | ACCESS_REMOTE_READ \
                 | ACCESS_REMOTE_ATOMIC)
 
-static struct fake_agent *agent;
+struct fake_agent *guest_agent;
 
 static void
 remove_agent(void)
 {
-    fake_agent_destroy(agent);
+    fake_agent_destroy(guest_agent);
 }
 
 int
 LLVMFuzzerInitialize(int *argc, char ***argv)
 {
-    agent = fake_agent_create();
+    guest_agent = fake_agent_create();
+    fake_agent_set_max_objects(guest_agent, 32);
     atexit(remove_agent);
     return 0;
+}
+
+static void
+note_command(void *g_)
+{
+    struct guest *g = g_;
+
+    FUZZ_CHECK(g->n_valid < sizeof g->valid / sizeof g->valid[0]);
+    g->valid[g->n_valid++] = *g->d->command;
 }
 
 static void
@@ -58,7 +69,6 @@ make_objects(struct guest *g)
 {
     struct vm_driver *d = g->d;
 
-    fake_agent_gid(0, g->gid);
     g->buf = vm_ram_alloc(&d->ram, BUF_PAGES * PAGE);
     g->directory = vm_ram_directory(&d->ram, g->buf->pages, BUF_PAGES);
     FUZZ_CHECK(!vm_driver_bind(d, 0, g->gid));
@@ -80,13 +90,21 @@ make_objects(struct guest *g)
     make_qp(g, SHARED_RC, DRV_QP_RC, PROGRAM);
     make_qp(g, DATAGRAM, DRV_QP_UD, PROGRAM);
     make_qp(g, GSI, DRV_QP_GSI, KERNEL);
+}
 
-    struct drv_qp *qps = g->qps;
-    FUZZ_CHECK(!vm_driver_connect(&qps[KERNEL_RC], g->gid, qps[KERNEL_RC].qpn)
-               && !vm_driver_connect(&qps[PROGRAM_RC], g->gid,
-                                     qps[SHARED_RC].qpn)
-               && !vm_driver_connect(&qps[SHARED_RC], g->gid,
-                                     qps[PROGRAM_RC].qpn));
+void
+guest_connect(struct guest *g, const struct guest *peer)
+{
+    static const int peers[] = { KERNEL_RC, SHARED_RC, PROGRAM_RC };
+
+    g->peer = peer;
+    vm_calls_begin(g->host, note_command, g);
+    for (int i = 0; i < DATAGRAM; i++) {
+        g->qps[i].path_mtu = IBV_MTU_1024;
+        FUZZ_CHECK(!vm_driver_connect(&g->qps[i], peer->gid,
+                                      peer->qps[peers[i]].qpn));
+    }
+    vm_calls_end();
 }
 
 /* Returns a range of one of the guest's regions, or any. */
@@ -115,11 +133,12 @@ post_send(struct guest *g, struct fuzz_input *in)
     int index = fuzz_u8(in) % N_QPS;
     struct drv_qp *qp = &g->qps[index];
     struct pvrdma_sq_wqe_hdr send = { .opcode = fuzz_u8(in) % 16 };
-    struct pvrdma_sge remote = choose_sge(g, in);
+    struct pvrdma_sge remote = choose_sge(g->peer, in);
 
     if (index >= DATAGRAM) {
-        send.wr.ud.remote_qpn = qp->qpn;
-        memcpy(send.wr.ud.av.dgid, g->gid, sizeof g->gid);
+        send.wr.ud.remote_qpn = g->peer->qps[index].qpn;
+        send.wr.ud.av.dmac[0] = 2;
+        memcpy(send.wr.ud.av.dgid, g->peer->gid, sizeof g->gid);
     } else if (send.opcode == PVRDMA_WR_FAST_REG_MR) {
         send = vm_driver_reg_mr(&g->mrs[FAST_MR], g->buf->va, BUF_PAGES * PAGE,
                                 RIGHTS, fuzz_u8(in));
@@ -171,7 +190,107 @@ post_recv(struct guest *g, struct fuzz_input *in)
                            : DRV_UAR_QP_RECV | qp->handle));
 }
 
+static void
+write_register(struct guest *g, enum drv_reg reg, uint32_t value)
+{
+    FUZZ_CHECK(!vm_client_write32(&g->d->client, DRV_BAR_REGS, reg, value));
+}
+
 /* Does not wait for the response, which the guest may have masked. */
+static void
+request(struct guest *g, struct drv_command command)
+{
+    *g->d->command = command;
+    write_register(g, DRV_REG_REQUEST, 0);
+}
+
+/* Gives up to three of the 'n' words at 'p' a value at some bound. */
+static void
+change_words(void *p, size_t n, struct fuzz_input *in)
+{
+    for (int i = fuzz_u8(in) % 4; i > 0; i--) {
+        size_t at = fuzz_u8(in) % n;
+        uint32_t value = fuzz_edge(in);
+
+        memcpy((char *) p + at * sizeof value, &value, sizeof value);
+    }
+}
+
+/* Raw bytes rarely pass a command's first checks. */
+static void
+send_near_command(struct guest *g, unsigned int how, struct fuzz_input *in)
+{
+    uint8_t which = fuzz_u8(in);
+    struct drv_command command = g->valid[which % g->n_valid];
+
+    if (how % 4 == 1) {
+        command = (struct drv_command) {
+            .opcode = DRV_MODIFY_QP,
+            .modify_qp = { g->qps[which % N_QPS].handle, QP_STATE,
+                           { .state = fuzz_u8(in) % 8 } },
+        };
+    } else if (how % 4 == 2) {
+        command = (struct drv_command) { .opcode = which % DRV_N_OPCODES,
+                                         .handle = fuzz_u8(in) % 8 };
+    }
+    change_words(&command.handle, how & 4 ? 40 : 16, in);
+    request(g, command);
+}
+
+/* The driver starts again, with another shared region. */
+static void
+restart_driver(struct guest *g, struct fuzz_input *in)
+{
+    uint64_t shared = g->d->slots->pages[0];
+
+    change_words(g->d->shared, offsetof(struct drv_shared, caps) / 4, in);
+    write_register(g, DRV_REG_DSR_LOW, (uint32_t) shared);
+    write_register(g, DRV_REG_DSR_HIGH, shared >> 32);
+    write_register(g, DRV_REG_CTL, DRV_CTL_ACTIVATE);
+}
+
+/* Makes a message of the CM, from 'g' to its peer. */
+void
+guest_make_mad(const struct guest *g, struct fuzz_input *in, uint8_t *raw)
+{
+    struct drv_mad mad = {
+        .service_id = 0x1060000 | 7471,
+        .qpn = g->qps[KERNEL_RC].qpn, .path_mtu = IBV_MTU_1024,
+    };
+    uint8_t how = fuzz_u8(in);
+
+    mad.kind = how % 8 < 5 ? DRV_MAD_REJ + how % 8 : DRV_MAD_REQ;
+    mad.local_id = how / 8 % 4;
+    mad.remote_id = how / 32;
+    for (size_t i = 0; i < sizeof mad.guid; i++) {
+        mad.guid = mad.guid << 8 | g->d->shared->caps.node_guid[i];
+    }
+    memcpy(mad.sgid, g->gid, sizeof mad.sgid);
+    memcpy(mad.dgid, g->peer->gid, sizeof mad.dgid);
+    vm_mad_encode(&mad, raw);
+    fuzz_damage(in, raw, DRV_MAD_SIZE);
+}
+
+static void
+operate_rarely(struct guest *g, unsigned int which, struct fuzz_input *in)
+{
+    uint32_t value = 0;
+
+    if (which < 4) {
+        vm_driver_arm(&g->cqs[which % 2], which & 2);
+    } else if (which < 7) {
+        vm_client_read32(&g->d->client, which - 4, fuzz_u8(in), &value);
+    } else if (which < 10) {
+        value = fuzz_u8(in);
+        vm_driver_doorbell(value & 8 ? &g->program : &g->d->kernel,
+                           (which - 7) * 4, value >> 5 << 29 | value % 8);
+    } else if (which < 12) {
+        restart_driver(g, in);
+    } else {
+        guest_make_mad(g, in, g->buf->va);
+    }
+}
+
 static void
 send_command(struct guest *g, struct fuzz_input *in)
 {
@@ -186,9 +305,7 @@ send_command(struct guest *g, struct fuzz_input *in)
     } else if (form & 2) {
         command.create_mr.directory = g->directory->pages[0];
     }
-    *g->d->command = command;
-    FUZZ_CHECK(!vm_client_write32(&g->d->client, DRV_BAR_REGS, DRV_REG_REQUEST,
-                                  0));
+    request(g, command);
 }
 
 static void
@@ -251,27 +368,46 @@ operate(struct guest *g, struct fuzz_input *in)
     case 8:                     /* A payload, such as a MAD. */
         fuzz_bytes(in, g->buf->va, fuzz_u8(in));
         break;
+    case 12: case 13:
+        send_near_command(g, which, in);
+        break;
+    case 14:
+        operate_rarely(g, which, in);
+        break;
     default:
         post_send(g, in);
         break;
     }
 }
 
-/* Boots 'g' on the device that the next byte of 'in' chooses. */
+/* Boots 'g' on the kind of device that 'device' chooses. */
+void
+guest_boot(struct guest *g, unsigned int port, uint8_t device)
+{
+    /* The poller and scattered buffers are rare, because they are slow. */
+    const struct drv_config config = { .ram_size = 1 << 20,
+                                       .contiguous = device / 32 != 6 };
+    int fd = -1;
+
+    g->n_valid = 0;
+    fake_agent_gid(port, g->gid);
+    fake_agent_set_hw_version(guest_agent, 13 + device % 8);
+    FUZZ_CHECK(!vm_host_start(fake_agent_dir(guest_agent, port),
+                              device / 8 == 30 ? DOORBELLS_POLLED
+                              : DOORBELLS_TRAPPED, &g->host, &fd));
+    FUZZ_CHECK(!vm_driver_attach(fd, &config, &g->d));
+    vm_calls_begin(g->host, note_command, g);
+    FUZZ_CHECK(!vm_driver_probe(g->d));
+    make_objects(g);
+    vm_calls_end();
+}
+
+/* Boots 'g' as its own peer, by the next byte of 'in'. */
 void
 guest_open(struct guest *g, struct fuzz_input *in)
 {
-    const struct drv_config config = { .ram_size = 1 << 20 };
-    uint8_t device = fuzz_u8(in);
-    int fd = -1;
-
-    /* The poller is rare, because it takes a processor. */
-    fake_agent_set_hw_version(agent, 13 + device % 8);
-    FUZZ_CHECK(!vm_host_start(fake_agent_dir(agent, 0),
-                              device >= 0xf0 ? DOORBELLS_POLLED
-                              : DOORBELLS_TRAPPED, &g->host, &fd));
-    FUZZ_CHECK(!vm_driver_open(fd, &config, &g->d));
-    make_objects(g);
+    guest_boot(g, 0, fuzz_u8(in));
+    guest_connect(g, g);
 }
 
 /* Does the next 'n' operations of 'in', or as many as it has. */

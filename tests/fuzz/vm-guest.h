@@ -7,10 +7,12 @@
 /* A guest that does what a fuzzer's input says.
  * =============================================
  *
- * It has objects of every kind.  Its RC QPs are connected to each other, so
- * that it is its own peer. */
+ * It has objects of every kind.  Its RC QPs are connected to those of a peer,
+ * which may be the guest itself.  Each input gets new devices, so that one
+ * input shows what it has found. */
 
 #include "fuzz/fuzz.h"
+#include "support/fake-agent/fake-agent.h"
 #include "support/vm-driver.h"
 #include "support/vm-host.h"
 
@@ -30,10 +32,20 @@ struct guest {
     struct drv_mr mrs[N_MRS];
     struct drv_srq srq;
     struct drv_qp qps[N_QPS];
+    const struct guest *peer;
+
+    /* The commands that have made and connected the objects. */
+    struct drv_command valid[48];
+    size_t n_valid;
 };
 
+extern struct fake_agent *guest_agent;
+
+void guest_boot(struct guest *, unsigned int port, uint8_t device);
+void guest_connect(struct guest *, const struct guest *peer);
 void guest_open(struct guest *, struct fuzz_input *);
 void guest_operate(struct guest *, struct fuzz_input *, int n);
+void guest_make_mad(const struct guest *, struct fuzz_input *, uint8_t *raw);
 void guest_close(struct guest *);
 
 #endif /* tests/fuzz/vm-guest.h */

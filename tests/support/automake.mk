@@ -5,6 +5,7 @@
 noinst_LTLIBRARIES += tests/libvmdriver.la
 tests_libvmdriver_la_SOURCES = \
 	tests/support/calm-fork.h \
+	tests/support/poke.h \
 	tests/support/skip.h \
 	tests/support/vm-client.c \
 	tests/support/vm-client.h \

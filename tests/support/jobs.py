@@ -58,6 +58,11 @@ class Job(contextlib.ExitStack):
             for port in ports for _ in range(n_each)]
         self.n_qps = len(self.ranks) * n_peers
 
+    def __exit__(self, *details):
+        for rank in self.ranks:         # All at once, as a launcher does.
+            rank.process.kill()
+        return super().__exit__(*details)
+
     def peers_of(self, rank):
         return [other for other in self.ranks if other.port != rank.port]
 

@@ -340,7 +340,7 @@ vm_driver_wait_irq(struct vm_driver *d, enum drv_vector vector, int timeout_ms)
     struct pollfd pfd = { .fd = d->irq_fds[vector], .events = POLLIN };
     eventfd_t n;
 
-    if ((timeout_ms && poll(&pfd, 1, timeout_ms) <= 0)
+    if ((timeout_ms && TEMP_FAILURE_RETRY(poll(&pfd, 1, timeout_ms)) <= 0)
         || eventfd_read(pfd.fd, &n)) {
         return 0;
     }

@@ -47,7 +47,7 @@ vm_ram_init(struct vm_ram *ram, size_t size, bool contiguous)
         .file = MAP_FAILED,
         .bank_size = n_pages * PAGE / VM_RAM_N_BANKS,
         .free_pages = malloc(n_pages * sizeof *ram->free_pages),
-        .n_free = n_pages, .n_fresh = n_pages,
+        .n_free = n_pages, .n_fresh = n_pages, .is_contiguous = contiguous,
     };
 
     uint64_t file_size = vm_ram_bank_offset(ram, VM_RAM_N_BANKS);
@@ -70,6 +70,15 @@ vm_ram_init(struct vm_ram *ram, size_t size, bool contiguous)
     return 0;
 }
 
+static void
+destroy_buffer(struct vm_buffer *buffer)
+{
+    if (!buffer->is_in_file) {
+        munmap(buffer->va, buffer->n_pages * PAGE);
+    }
+    free(buffer);
+}
+
 /* Frees 'ram' and all of its buffers. */
 void
 vm_ram_uninit(struct vm_ram *ram)
@@ -78,8 +87,7 @@ vm_ram_uninit(struct vm_ram *ram)
         struct vm_buffer *buffer = ram->buffers;
 
         ram->buffers = buffer->next;
-        munmap(buffer->va, buffer->n_pages * PAGE);
-        free(buffer);
+        destroy_buffer(buffer);
     }
     if (ram->file != MAP_FAILED) {
         munmap(ram->file, vm_ram_bank_offset(ram, VM_RAM_N_BANKS));
@@ -97,13 +105,27 @@ vm_ram_guards_are_intact(const struct vm_ram *ram)
     for (unsigned int i = 0; i <= VM_RAM_N_BANKS; i++) {
         const uint8_t *guard = guard_before(ram, i);
 
-        for (size_t j = 0; j < GUARD_SIZE; j++) {
-            if (guard[j] != GUARD_BYTE) {
-                return false;
-            }
+        if (*guard != GUARD_BYTE
+            || memcmp(guard, guard + 1, GUARD_SIZE - 1) != 0) {
+            return false;
         }
     }
     return true;
+}
+
+/* Returns the next 'n_pages' in 'file' if they lie side by side in the first
+ * bank, or NULL. */
+static uint8_t *
+find_run(const struct vm_ram *ram, size_t n_pages)
+{
+    const uint32_t *next = &ram->free_pages[ram->n_free - 1];
+
+    for (size_t i = 0; i < n_pages; i++) {
+        if (*(next - i) != *next + i || (*next + i) * PAGE >= ram->bank_size) {
+            return NULL;
+        }
+    }
+    return ram->file + vm_ram_bank_offset(ram, 0) + *next * PAGE;
 }
 
 /* Allocates 'size' > 0 bytes of zeros in whole pages.  Returns NULL if the RAM
@@ -119,8 +141,10 @@ vm_ram_alloc(struct vm_ram *ram, size_t size)
 
     struct vm_buffer *buffer = malloc(sizeof *buffer
                                       + n_pages * sizeof *buffer->pages);
-    uint8_t *va = mmap(NULL, n_pages * PAGE, PROT_NONE,
-                       MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
+    uint8_t *run = ram->is_contiguous ? find_run(ram, n_pages) : NULL;
+    uint8_t *va = run ? run
+                  : mmap(NULL, n_pages * PAGE, PROT_NONE,
+                         MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
     if (!buffer || va == MAP_FAILED) {
         abort();
     }
@@ -130,9 +154,10 @@ vm_ram_alloc(struct vm_ram *ram, size_t size)
 
         at %= ram->bank_size;
         buffer->pages[i] = vm_ram_bank_addr(bank) + at;
-        if (mmap(va + i * PAGE, PAGE, PROT_READ | PROT_WRITE,
-                 MAP_SHARED | MAP_FIXED, ram->fd,
-                 (off_t) (vm_ram_bank_offset(ram, bank) + at)) == MAP_FAILED) {
+        at += vm_ram_bank_offset(ram, bank);
+        if (!run && mmap(va + i * PAGE, PAGE, PROT_READ | PROT_WRITE,
+                         MAP_SHARED | MAP_FIXED, ram->fd,
+                         (off_t) at) == MAP_FAILED) {
             abort();
         }
         if (ram->n_free < ram->n_fresh) {
@@ -142,6 +167,7 @@ vm_ram_alloc(struct vm_ram *ram, size_t size)
         }
     }
     buffer->va = va;
+    buffer->is_in_file = run != NULL;
     buffer->n_pages = n_pages;
     buffer->next = ram->buffers;
     ram->buffers = buffer;
@@ -167,8 +193,7 @@ vm_ram_free(struct vm_ram *ram, struct vm_buffer *buffer)
 
         ram->free_pages[ram->n_free++] = (bank * ram->bank_size + at) / PAGE;
     }
-    munmap(buffer->va, buffer->n_pages * PAGE);
-    free(buffer);
+    destroy_buffer(buffer);
 }
 
 /* Returns the bus addresses of the pages of the 'size' bytes at 'p', or NULL

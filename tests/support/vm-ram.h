@@ -29,6 +29,7 @@
 struct vm_buffer {
     struct vm_buffer *next;     /* In the RAM's 'buffers'. */
     uint8_t *va;                /* The first byte. */
+    bool is_in_file;            /* 'va' is no mapping of its own. */
     uint32_t n_pages;
     uint64_t pages[];           /* Bus addresses. */
 };
@@ -37,6 +38,7 @@ struct vm_ram {
     int fd;                     /* The memfd. */
     uint8_t *file;              /* All of it, mapped. */
     uint64_t bank_size;         /* Bytes. */
+    bool is_contiguous;         /* Pages are handed out in ascending order. */
     uint32_t *free_pages;       /* A stack of page numbers. */
     uint32_t n_free;            /* Entries of 'free_pages'. */
     uint32_t n_fresh;           /* The first of them, which were never used. */

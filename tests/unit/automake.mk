@@ -19,6 +19,13 @@ tests_unit_test_dhcp_SOURCES = lib/frontend/vm/net/dhcp.c \
 	tests/unit/vm/test-dhcp.c
 endif
 
+if HAVE_CUNIT
+check_PROGRAMS += tests/unit/test-bad-frames
+TESTS += tests/unit/test-bad-frames
+tests_unit_test_bad_frames_LDADD = libpvrdma-vm.la libpvrdma.la -lcunit
+tests_unit_test_bad_frames_SOURCES = tests/unit/wire/test-bad-frames.c
+endif
+
 # The KEEPs of rdma_cm connections.
 if HAVE_CUNIT
 check_PROGRAMS += tests/unit/test-cm-sums

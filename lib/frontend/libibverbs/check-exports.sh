@@ -42,7 +42,8 @@ printf "%s@$base\n" ioctl madvise mprotect mremap munmap shmdt \
 echo pkey_mprotect@GLIBC_2.27 >>"$tmp/expected"
 sort -o "$tmp/expected" "$tmp/expected"
 nm -D --defined-only --with-symbol-versions "$module" \
-    | awk '$2 != "A" { print $3 }' | sort >"$tmp/exported"
+    | awk '$2 != "A" && $3 !~ /_llvm_pr|^lprof/ { print $3 }' \
+    | sort >"$tmp/exported"
 if ! diff -u "$tmp/expected" "$tmp/exported" >"$tmp/diff"; then
     echo "$module: exports differ from $list:" >&2
     cat "$tmp/diff" >&2
@@ -97,7 +98,8 @@ if [ -s "$tmp/missed" ]; then
 fi
 
 # A sanitizer's runtime, which comes with the program, defines much of glibc.
-if nm -D --undefined-only "$module" | grep -Eq ' __(asan|tsan|ubsan)_'; then
+# The runtime of clang's coverage calls getenv().
+if nm -D "$module" | grep -Eq ' (U __(asan|tsan|ubsan)_|__llvm_prof)'; then
     exit 0
 fi
 nm -D --undefined-only --with-symbol-versions "$module" \

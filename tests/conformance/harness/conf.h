@@ -157,8 +157,9 @@ extern const struct conf_case ud_native_cases[];
 extern const struct conf_case vm_command_cases[], vm_ring_cases[],
     vm_protocol_cases[], vm_memory_cases[], vm_event_cases[],
     vm_direct_cases[], vm_doorbell_cases[], vm_state_cases[],
-    vm_layout_cases[], vm_refusal_cases[];
-extern const struct conf_case export_cases[];
+    vm_layout_cases[], vm_refusal_cases[], vm_damage_cases[],
+    vm_bound_cases[];
+extern const struct conf_case export_cases[], import_cases[], lie_cases[];
 extern const struct conf_case hca_cases[], hca_limit_cases[], hca_fast_cases[];
 extern const struct conf_case hca_pin_cases[], hca_key_cases[],
     hca_error_cases[], hca_driver_cases[];

@@ -126,6 +126,9 @@ static const struct {
     { "vm-direct", vm_direct_cases },
     { "vm-doorbells", vm_doorbell_cases },
     { "vm-state", vm_state_cases },
+    { "vm-bounds", vm_bound_cases },
+    { "vm-damage", vm_damage_cases },
+    { "import", import_cases, .not_vm = VM_CALLS_CORE },
     { "export", export_cases, .not_by_hca = true,
       .not_vm = VM_CALLS_CORE },
     { "pages", pages_cases, .not_vm = VM_CALLS_CORE },
@@ -168,6 +171,7 @@ static const struct {
     { "turns", turn_cases, .not_by_hca = true, .not_vm = VM_NO_LANES },
     { "rate", rate_cases, .not_by_hca = true },
 #ifndef ONE_MAPPING                     /* It races by intent. */
+    { "lies", lie_cases, .not_vm = VM_CALLS_CORE },
     { "hostile", hostile_cases, .not_vm = VM_CALLS_CORE },
 #endif
 };

@@ -78,6 +78,9 @@ handle_attrs(const struct fake_agent *agent, struct fake_session *s,
         .n_gids = 1 + agent->n_more_gids[s->port],
     };
 
+    if (agent->max_objects) {
+        reply.max_qp = reply.max_cq = reply.max_mr = agent->max_objects;
+    }
     snprintf(reply.port, sizeof reply.port, "p%u", s->port);
     snprintf(reply.bridge, sizeof reply.bridge, "dvs0");
     fake_agent_gid(s->port, reply.gids[0].raw);

@@ -120,6 +120,7 @@ struct fake_agent {
     unsigned int max_lanes;     /* Per channel. */
     bool native;                /* Port 0 is in native mode. */
     bool fails_fast;            /* All ports have options:fail-fast. */
+    uint32_t max_objects;       /* Of each kind; 0: a real port's limits. */
     unsigned int hw_version;    /* Of all ports. */
     bool refuse_leases;         /* As a port at its limits would. */
     unsigned int direct_ports;  /* A bit for each in the direct group. */

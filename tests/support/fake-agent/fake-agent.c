@@ -324,6 +324,15 @@ fake_agent_set_fail_fast(struct fake_agent *agent, bool fails_fast)
     pthread_mutex_unlock(&agent->mutex);
 }
 
+/* Limits the QPs, CQs and regions of sessions that begin from now on. */
+void
+fake_agent_set_max_objects(struct fake_agent *agent, uint32_t n)
+{
+    pthread_mutex_lock(&agent->mutex);
+    agent->max_objects = n;
+    pthread_mutex_unlock(&agent->mutex);
+}
+
 /* Gives all ports the VM hardware version 'hw_version'. */
 void
 fake_agent_set_hw_version(struct fake_agent *agent, unsigned int hw_version)

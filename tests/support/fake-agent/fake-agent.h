@@ -68,6 +68,7 @@ void fake_agent_set_direct(struct fake_agent *, unsigned int ports,
 void fake_agent_set_native(struct fake_agent *, bool);
 void fake_agent_set_fail_fast(struct fake_agent *, bool);
 void fake_agent_set_hw_version(struct fake_agent *, unsigned int);
+void fake_agent_set_max_objects(struct fake_agent *, uint32_t);
 void fake_agent_refuse_leases(struct fake_agent *, bool);
 void fake_agent_set_bindings(struct fake_agent *, bool);
 void fake_agent_set_bound_gap(struct fake_agent *, unsigned int ms);

@@ -1,0 +1,228 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+
+/* Well-formed messages that no honest QP sends.  The test holds the lane of
+ * 'qa' and sends them in its place, so that it also reads no answer. */
+
+#include "conformance/harness/conf-mw.h"
+#include "rc/rc.h"
+#include "support/poke.h"
+#include "verbs/lane.h"
+#include "wire/chan-msg.h"
+
+#define WHOLE (CHAN_FIRST | CHAN_LAST)
+#define BUF_SIZE (8U << 20)
+#define N_OF(ARRAY) (sizeof (ARRAY) / sizeof (ARRAY)[0])
+
+struct lie {
+    unsigned int op, flags;
+    uint32_t length;            /* Of its payload. */
+    uint32_t announced;         /* The length in its RETH. */
+    int psn;                    /* From the one that 'qb' expects. */
+};
+
+static struct conf_pair p;
+
+static bool PV_NO_ANALYSIS
+begin(uint32_t denied)
+{
+    struct conf_opts opts = conf_default_opts();
+
+    opts.access &= ~denied;
+    opts.timeout = 0;
+    opts.rd_atomic = opts.dest_rd_atomic = REPLY_MAX;
+    if (!conf_pair_open_sized(&p, &opts, BUF_SIZE) || !conf_roundtrip(&p)) {
+        return false;
+    }
+    memset(p.a->buf, GUARD, 64);
+    memset(p.b->buf, 0, 64);
+    p.a->deaf = true;
+    qp_lock(p.qa);
+    return true;
+}
+
+static void PV_NO_ANALYSIS
+end(void)
+{
+    qp_unlock_idle(p.qa);
+    conf_cleanup();
+}
+
+static struct qp
+get_victim(uint32_t *n_heardp)
+{
+    conf_pump();
+    qp_lock(p.qb);
+
+    struct qp copy = *p.qb;
+    *n_heardp = qp_lane(p.qb)->n_heard;
+    qp_unlock_idle(p.qb);
+    return copy;
+}
+
+/* Returns 'qb' as it is after 'lie'. */
+static struct qp PV_NO_ANALYSIS
+tell(struct lie lie)
+{
+    const union {
+        struct chan_reth reth;
+        uint8_t bytes[CHAN_MAX_EXT];
+    } ext = { { (uintptr_t) p.b->buf, p.b->mr->key, lie.announced } };
+    struct lane *lane = qp_lane(p.qa);
+    uint32_t before = 0, n_heard = 0;
+    struct qp victim = get_victim(&before);
+    uint32_t psn = lie.op > CHAN_OP_ACK ? victim.sq.acked + 1
+                                        : victim.resp.psn;
+    const struct chan_hdr hdr = {
+        chan_w0(lie.op, lie.length, lie.flags, victim.qpn),
+        chan_w1((psn + lie.psn) & CHAN_PSN_MASK, p.qa->binding.peer,
+                victim.sq.acked),
+    };
+
+    CU_ASSERT(!lane_send(lane, qp_flow(p.qa), hdr, &ext,
+                         chan_ext_size(lie.op, lie.flags), p.a->buf,
+                         lie.length));
+    lane->transport->ops->flush(lane->transport);
+    n_heard = before;
+    CONF_WHILE (conf_ms(1000), n_heard == before) {
+        victim = get_victim(&n_heard);
+    }
+    CU_ASSERT(n_heard != before);
+    return victim;
+}
+
+static void
+test_lies_in_requests(void)
+{
+    enum { BAD = CHAN_NAK_INV_REQ, DENIED = CHAN_NAK_ACCESS };
+    enum { WRITE = CHAN_OP_WRITE, READ = CHAN_OP_READ_REQ };
+    static const struct {
+        unsigned int syndrome;
+        struct lie lie;
+        uint32_t denied;        /* Rights that the QP lacks. */
+        bool is_in_write;       /* An empty first part of 8 bytes has come. */
+    } rows[] = {
+        { 0, { WRITE, WHOLE, 8, 8 } },
+        { BAD, { WRITE, WHOLE, 8, 7 } },
+        { BAD, { WRITE, WHOLE, 8, 9 } },
+        { BAD, { WRITE, CHAN_FIRST, 8, 7 } },
+        { BAD, { WRITE, CHAN_LAST, 0 } },
+        { DENIED, { WRITE, CHAN_FIRST, 8, BUF_SIZE + 1 } },
+        { DENIED, { WRITE, WHOLE }, ACCESS_REMOTE_WRITE },
+        { DENIED, { READ, WHOLE }, ACCESS_REMOTE_READ },
+        { BAD, { READ, WHOLE, 0, (1U << 30) + 1 } },
+        { 0, { WRITE, CHAN_LAST, 8 }, .is_in_write = true },
+        { BAD, { WRITE, 0, 9 }, .is_in_write = true },
+        { BAD, { WRITE, WHOLE, 8, 8 }, .is_in_write = true },
+        { BAD, { CHAN_OP_SEND, CHAN_LAST, 8 }, .is_in_write = true },
+        { BAD, { READ, CHAN_FIRST, 0, 8 } },
+    };
+
+    for (size_t i = 0; i < N_OF(rows); i++) {
+        REQUIRE(begin(rows[i].denied));
+        if (rows[i].is_in_write) {
+            tell((struct lie) { WRITE, CHAN_FIRST, 0, 8 });
+        }
+        CHECK_ROW(i, tell(rows[i].lie).resp.refusal, rows[i].syndrome);
+        CHECK_ROW(i, p.b->buf[0], rows[i].syndrome ? 0 : GUARD);
+        end();
+    }
+}
+
+/* Repeated READs count for no max_dest_rd_atomic, but need room too. */
+static void
+test_lies_fill_the_replies(void)
+{
+    const struct lie small = { CHAN_OP_READ_REQ, WHOLE, 0, 8 };
+    struct lie large = small, again = small;
+
+    REQUIRE(begin(0));
+    tell(small);
+    tell(small);
+    large.announced = BUF_SIZE;
+    for (int i = 1; i < REPLY_MAX; i++) {
+        CHECK_ROW(i, tell(large).resp.n_replies, i);
+        again.psn -= (int) chan_n_segments(BUF_SIZE);
+    }
+    again.psn--;
+    large.psn = again.psn;
+    large.announced = UINT32_MAX / 2;
+    CU_ASSERT(tell(large).resp.n_replies == REPLY_MAX - 1);
+    CU_ASSERT(tell(again).resp.n_replies == REPLY_MAX);
+    again.psn--;
+    CU_ASSERT(tell(again).resp.n_replies == REPLY_MAX);
+    CU_ASSERT(tell(small).resp.n_replies == REPLY_MAX);
+    end();
+}
+
+/* 'qb' has asked for 8 bytes, with a READ behind that. */
+static void
+test_lies_in_responses(void)
+{
+    enum { DATA = CHAN_OP_READ_RESP, RESULT = CHAN_OP_ATOMIC_RESP, NONE = -1 };
+    static const struct {
+        enum wr_opcode asked;
+        struct lie lie;
+        int status;
+    } rows[] = {
+        { WR_RDMA_READ, { DATA, WHOLE, 8 }, WC_SUCCESS },
+        { WR_RDMA_READ, { DATA, WHOLE, 7 }, WC_BAD_RESP_ERR },
+        { WR_RDMA_READ, { DATA, WHOLE, 9 }, WC_BAD_RESP_ERR },
+        { WR_RDMA_READ, { RESULT, WHOLE, 8 }, WC_BAD_RESP_ERR },
+        { WR_ATOMIC_FETCH_AND_ADD, { DATA, WHOLE, 8 }, WC_BAD_RESP_ERR },
+        { WR_RDMA_READ, { DATA, WHOLE, 8, .psn = -1 }, NONE },
+        { WR_RDMA_READ, { DATA, WHOLE, 8, .psn = 1 }, NONE },
+        { WR_RDMA_READ, { DATA, WHOLE, 8, .psn = 2 }, NONE },
+        { WR_RDMA_WRITE, { RESULT, WHOLE }, NONE },
+    };
+
+    for (size_t i = 0; i < N_OF(rows); i++) {
+        struct wc wc;
+
+        REQUIRE(begin(0));
+        conf_post_rdma(p.b, p.qb, rows[i].asked, 8, 0, 0, 1);
+        conf_post_rdma(p.b, p.qb, WR_RDMA_READ, 8, 0, 0, 2);
+        tell(rows[i].lie);
+        CHECK_ROW(i, conf_wait(p.b, &wc, rows[i].status == NONE ? 2
+                                         : conf_ms(1000))
+                     ? (int) wc.status : NONE, rows[i].status);
+        CHECK_ROW(i, p.b->buf[0], rows[i].status ? 0 : GUARD);
+        CHECK_ROW(i, qp_rc(p.qb)->rd_asked_again, rows[i].lie.psn == 1);
+        end();
+    }
+}
+
+/* A window of type 1 serves each QP of its PD, and no other. */
+static void
+test_lies_name_another_pd(void)
+{
+    struct conf_pair other;
+    struct windowed w;
+
+    REQUIRE(conf_windowed_open(&w, QP_RC, MW_TYPE_1)
+            && conf_bind_usual(&w, RIGHTS));
+
+    struct conf_ep *b = w.p.b;
+    struct pd *own = b->pd;
+    REQUIRE(!pd_alloc(b->device, NULL, &b->pd)
+            && conf_pair_more(&w.p, &other, NULL));
+    for (int i = 0; i < 2; i++) {
+        CU_ASSERT(!conf_post_rdma(w.p.a, i ? other.qa : w.p.qa, WR_RDMA_READ,
+                                  8,
+                                  (uintptr_t) b->buf + AT, mw_key(w.mw), 1)
+                  && conf_expect(w.p.a, 1,
+                                 i ? WC_REM_ACCESS_ERR : WC_SUCCESS));
+    }
+    conf_qp_destroy(b, other.qb);
+    CU_ASSERT(!pd_dealloc(b->pd));
+    b->pd = own;
+}
+
+const struct conf_case lie_cases[] = {
+    CASE(test_lies_in_requests, ON_MEMCPY),
+    CASE(test_lies_fill_the_replies, ON_MEMCPY),
+    CASE(test_lies_in_responses, ON_MEMCPY),
+    CASE(test_lies_name_another_pd, ON_MEMCPY),
+    { NULL },
+};

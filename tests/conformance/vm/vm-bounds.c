@@ -1,0 +1,183 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+
+/* Each count of a guest's driver one above its bound.  The log names the check
+ * that refuses, so that no later one can answer for it. */
+
+#include <errno.h>
+
+#include "conformance/vm/vm-arena.h"
+#include "frontend/vm/vm-private.h"
+#include "support/poke.h"
+
+#define SET(MEMBER, VALUE) POKE(drv_command, MEMBER, VALUE)
+#define SHARED(MEMBER, VALUE) POKE(drv_shared, MEMBER, VALUE)
+
+static struct arena r;
+
+static bool
+is_refused(const struct drv_command *command, const char *cause)
+{
+    size_t n = vm_host_count_logged(r.vm->host, cause);
+
+    return vm_driver_command(r.driver, command, NULL) == EREMOTEIO
+           && vm_host_count_logged(r.vm->host, cause) == n + 1;
+}
+
+/* Returns a directory with 'n' times one page, plus 'offset'. */
+static uint64_t
+make_directory(uint32_t n, uint64_t offset)
+{
+    uint64_t pages[16] = { vm_ram_alloc(&r.driver->ram, PAGE)->pages[0]
+                           + offset };
+
+    for (size_t i = 1; i < N_OF(pages); i++) {
+        pages[i] = pages[0];
+    }
+    return vm_ram_directory(&r.driver->ram, pages, n)->pages[0];
+}
+
+static void
+test_command_bounds(void)
+{
+    struct drv_srq srq;
+    struct drv_pd pd;
+
+    REQUIRE(arena_open(&r) && !vm_driver_create_pd(&r.driver->kernel, &pd)
+            && !vm_driver_create_srq(&pd, 4, 1, &srq));
+
+    const struct drv_caps *caps = &r.driver->shared->caps;
+    uint32_t cq = conf_vm_cq(r.vm, r.p.a->cq)->handle;
+    uint64_t dir = make_directory(3, 0);
+    const struct drv_command
+        mr = { 0, DRV_CREATE_MR, .create_mr = { 0, 1, dir, pd.handle,
+                                                .n_pages = 1 } },
+        new_cq = { 0, DRV_CREATE_CQ, .create_cq = { dir, 0, 1, 2 } },
+        new_srq = { 0, DRV_CREATE_SRQ, .create_srq = { dir, pd.handle, 2 } },
+        limit = { 0, DRV_MODIFY_SRQ,
+                  .modify_srq = { srq.handle, IBV_SRQ_LIMIT,
+                                  { .limit = 4 } } },
+        gsi = { 0, DRV_CREATE_QP,
+                .create_qp = { dir, pd.handle, cq, cq, srq.handle,
+                               .n_pages = 3,
+                               .n_send_pages = 1, .type = DRV_QP_GSI } },
+        state = { 0, DRV_MODIFY_QP, .modify_qp = { 1, QP_STATE } },
+        pkey = { 0, DRV_QUERY_PKEY, .query = { 1, 0 } },
+        none = { .opcode = 0 };
+    const struct {
+        const struct drv_command *valid;
+        const char *cause;      /* NULL: it is accepted. */
+        struct poke pokes[N_POKES];
+    } rows[] = {
+        { &mr }, { &new_cq }, { &new_srq }, { &limit }, { &pkey },
+        { &mr, "directory has 1 to", { SET(create_mr.n_pages, 0) } },
+        { &mr, "directory has 1 to",
+          { SET(create_mr.n_pages, DRV_MAX_PAGES + 1) } },
+        { &mr, "are unknown", { SET(create_mr.flags, 3) } },
+        { &mr, "the number of pages is",
+          { SET(create_mr.flags, DRV_MR_FAST),
+            SET(create_mr.n_pages, DRV_MAX_FAST_PAGES + 1) } },
+        { &new_cq, "can be at most",
+          { SET(create_cq.n_entries, caps->max_cqe + 1) } },
+        { &new_cq, "not aligned",
+          { SET(create_cq.directory, make_directory(2, 8)) } },
+        { &new_srq, "max_wr is",
+          { SET(create_srq.attr.max_wr, caps->max_srq_wr + 1) } },
+        { &limit, "srq_limit is", { SET(modify_srq.attr.limit, 5) } },
+        { &limit, "only srq_limit", { SET(modify_srq.mask, 3) } },
+        { &gsi, "max_send_sge is",
+          { SET(create_qp.cap.max_send_sge, caps->max_sge + 1) } },
+        { &gsi, "max_recv_sge is",
+          { SET(create_qp.cap.max_recv_sge, caps->max_sge + 1) } },
+        { &gsi, "max_recv_wr is",
+          { SET(create_qp.cap.max_recv_wr, caps->max_qp_wr + 1) } },
+        { &gsi, "one QP 1", { SET(create_qp.has_srq, 1) } },
+        { &gsi }, { &gsi, "one QP 1" },
+        { &state, "qp_state is", { SET(modify_qp.attr.state, QPS_ERR + 1) } },
+        { &state, "MODIFY_QP", { SET(modify_qp.handle, r.qp->handle),
+                                 SET(modify_qp.attr.state, 256 + QPS_RTS) } },
+        { &pkey, "QUERY_PKEY", { SET(query.port, 2) } },
+        { &pkey, "QUERY_PKEY", { SET(query.index, 1) } },
+        { &none, "is the kernel's", { SET(opcode, DRV_DESTROY_UC) } },
+        { &none, "no program's UAR page",
+          { SET(opcode, DRV_CREATE_UC),
+            SET(uar_pfn, r.driver->shared->uar_pfn) } },
+    };
+
+    for (size_t i = 0; i < N_OF(rows); i++) {
+        struct drv_command command = *rows[i].valid;
+
+        poke_all(&command, rows[i].pokes);
+        CHECK_ROW(i, rows[i].cause ? is_refused(&command, rows[i].cause)
+                     : !vm_driver_command(r.driver, &command, NULL), true);
+    }
+}
+
+/* Beyond the table of GIDs lie other members, some of which are 0. */
+static void
+test_gid_index_bound(void)
+{
+    REQUIRE(arena_open(&r));
+    for (uint32_t i = 0; i <= UINT8_MAX; i++) {
+        CHECK_ROW(i, vm_port_gid(vm_host_device(r.vm->host), i),
+                  i ? VM_NO_GID : 0);
+    }
+}
+
+static int
+restart(uint64_t shared)
+{
+    struct vm_client *client = &r.driver->client;
+
+    vm_driver_control(r.driver, DRV_CTL_RESET);
+    vm_client_write32(client, DRV_BAR_REGS, DRV_REG_DSR_LOW, shared);
+    vm_client_write32(client, DRV_BAR_REGS, DRV_REG_DSR_HIGH, shared >> 32);
+    vm_client_write32(client, DRV_BAR_REGS, DRV_REG_IMR, 0);
+    return vm_driver_control(r.driver, DRV_CTL_ACTIVATE);
+}
+
+static void
+test_activation_bounds(void)
+{
+    const struct drv_command query = { 0, DRV_QUERY_PORT, .query = { 1 } };
+
+    REQUIRE(arena_open(&r));
+    conf_vm_stop_interrupts(r.vm);
+    r.p.a->deaf = true;
+
+    const struct drv_shared valid = *r.driver->shared;
+    uint64_t dir = make_directory(9, 0);
+    const struct {
+        const char *cause;      /* For a command; NULL: it is accepted. */
+        struct poke pokes[N_POKES];
+    } rows[] = {
+        { NULL,
+          { SHARED(cq_ring.n_pages, 8), SHARED(cq_ring.directory, dir) } },
+        { "not activated", { SHARED(cq_ring.n_pages, 9),
+                             SHARED(cq_ring.directory, dir) } },
+        { "not activated", { SHARED(async_ring.n_pages, 1) } },
+        { "not activated", { SHARED(async_ring.directory, ARENA_HOLE) } },
+        { "the slot is outside", { SHARED(command_slot, ARENA_HOLE) } },
+        { "slot", { SHARED(response_slot, ARENA_HOLE) } },
+    };
+
+    for (size_t i = 0; i < N_OF(rows); i++) {
+        *r.driver->shared = valid;
+        poke_all(r.driver->shared, rows[i].pokes);
+        restart(r.driver->slots->pages[0]);
+        CHECK_ROW(i, rows[i].cause ? is_refused(&query, rows[i].cause)
+                     : !vm_driver_command(r.driver, &query, NULL), true);
+    }
+    CU_ASSERT(restart(ARENA_HOLE) == EREMOTEIO
+              && vm_host_has_logged(r.vm->host, "cannot write there")
+              && vm_host_has_logged(r.vm->host, "cannot read there"));
+    CU_ASSERT(vm_driver_control(r.driver, 3) == EREMOTEIO);
+}
+
+const struct conf_case vm_bound_cases[] = {
+    CASE(test_command_bounds, ON_VM | NOT_RELOADED),
+    CASE(test_gid_index_bound, ON_VM | NOT_RELOADED),
+    CASE(test_activation_bounds, ON_VM | NOT_RELOADED),
+    { NULL },
+};

@@ -1,0 +1,246 @@
+# SPDX-License-Identifier: Apache-2.0
+# Copyright (c) 2026 The ovs-pvrdma authors.
+"""Each message of a guest with a value beyond its bound, and with what belongs
+to another session.  The right message follows, so no other check answers.
+
+usage: guest-refusals.py TEST...
+
+Runs in a sandbox with the ports p1, p2 and p3.
+"""
+import contextlib
+import errno
+import fcntl
+import os
+import socket
+import sys
+
+sys.dont_write_bytecode = True
+import port_client                                      # noqa: E402
+import port_messages as pm                              # noqa: E402
+from commands import appctl, vsctl, wait_for            # noqa: E402
+from far import run_tests                               # noqa: E402
+from port_messages import Guest                         # noqa: E402
+
+ALL = pm.MARKS | pm.DIRECT | pm.VM | pm.ROCE
+BITS_24 = 0xffffff
+NOBODY = pm.gid_of('fd00::99')
+
+
+def memfd(seals):
+    fd = os.memfd_create('region', os.MFD_ALLOW_SEALING)
+    fcntl.fcntl(fd, fcntl.F_ADD_SEALS, seals)
+    return [fd]
+
+
+def new_socket(*words):
+    return [socket.socket(*words).detach()]
+
+
+SEALED, PIPE, TCP = memfd(fcntl.F_SEAL_SHRINK), os.pipe()[:1], new_socket()
+MADE = dict(hca_qpn=BITS_24, qpn=BITS_24, peer_qpn=BITS_24)
+
+# A message, its valid members, and changes that end the session.  "+" is one
+# above the valid value, and "1" makes a member 1 that has to be 0.
+VIOLATIONS = (
+    ('connect', dict(peer_qpn=BITS_24, gid_index=0xffff, binding=127,
+                     qp_type=3),
+     '+peer_qpn +gid_index +binding +qp_type 1qp_type'),
+    ('resolve', dict(peer_qpn=BITS_24, gid_index=255), '+peer_qpn +gid_index'),
+    ('release', dict(kind=3, count=0), '+kind +count'),
+    ('marks', dict(n_marks=128), '+n_marks 0n_marks'),
+    ('cm', dict(size=384), '+size', dict(own=b''), dict(own=b'\xff' * 16)),
+    ('direct-share', dict(fds=SEALED), '', dict(fds=memfd(0)), dict(fds=PIPE),
+     dict(slot=1 << 20)),
+    ('socket', dict(fds=TCP), '', dict(fds=PIPE),
+     dict(fds=new_socket(socket.AF_UNIX)),
+     dict(fds=new_socket(socket.AF_INET, socket.SOCK_DGRAM))),
+    ('transport', dict(op=4, lane=3, qpn=BITS_24, bulk_qpn=BITS_24,
+                       psn=BITS_24, peer_qpn=BITS_24),
+     '+lane +qpn +bulk_qpn +psn +peer_qpn 3op 8op 1error'),
+    ('transport', dict(op=7, error=4095), '+error 0error'),
+    ('hca-qp', dict(MADE, psn=BITS_24),
+     '+qpn +peer_qpn +hca_qpn 0hca_qpn +psn 1error 1goal 1to 0state 9state'),
+    ('hca-qp', dict(MADE, state=2, to=BITS_24), '+to 0to'),
+    ('hca-qp', dict(state=4, error=4095), '+error 0error 1hca_qpn 1psn'),
+    ('hca-qp', dict(MADE, state=5, goal=1),
+     '+hca_qpn 0hca_qpn 1psn 1error 0goal'),
+    ('hca-qp', dict(MADE, state=7, psn=BITS_24),
+     '+hca_qpn 0hca_qpn +psn 1error'),
+    ('hca-qp', dict(MADE, state=7, error=4095), '+error'),
+    ('hca-qp', dict(MADE, state=8, error=1),
+     '+hca_qpn 0hca_qpn 1psn 0error 1goal'),
+    ('hca-key', dict(qpn=0), '0op 1qpn 1peer_qpn 1number 1hca_rkey 1error'),
+    ('hca-key', dict(op=10, qpn=BITS_24, peer_qpn=BITS_24, error=4095),
+     '+qpn +peer_qpn +error 1hca_rkey'),
+    ('hca-key', dict(op=6, error=4095), '+error 1hca_rkey'),
+    ('hca-key', dict(op=7, qpn=0), '1error'),
+)
+
+
+def answers(guest, name, **values):
+    if 'qpn' in dict(pm.members_of(name)):
+        values.setdefault('qpn', guest.qpn)
+    guest.say(name, **values)
+    return guest.heard()
+
+
+def is_violation(name, values, flags=ALL, **hello):
+    with Guest('p1', flags, **hello) as guest:
+        return 'end' in answers(guest, name, **values)
+
+
+def test_bounds():
+    for name, valid, words, *others in VIOLATIONS:
+        assert not is_violation(name, valid), (name, valid)
+        for change in others + [
+                {word[1:]: valid[word[1:]] + 1 if word[0] == '+'
+                 else int(word[0])} for word in words.split()]:
+            assert is_violation(name, {**valid, **change}), (name, change)
+
+
+def test_hello():
+    """Messages that the session's hello has not announced."""
+    for name, flag in (('marks', pm.MARKS), ('direct-unshare', pm.DIRECT),
+                       ('vm-state', pm.VM), ('vm-leave', pm.VM),
+                       ('neighbour', pm.VM), ('roce-denied', pm.ROCE)):
+        assert not is_violation(name, {}), name
+        assert is_violation(name, {}, ALL - flag), name
+    assert is_violation('transport', dict(op=4), high=1)
+    for flags in 0, ALL:
+        assert is_violation('roce-tap', dict(fds=PIPE), flags)
+    for name in 'traffic', 'lease', 'cm-lookup':
+        assert is_violation(name, {}, pm.READER) == (name != 'traffic')
+    for values in dict(magic=1), dict(low=4, high=4), dict(low=0, high=0):
+        stranger = port_client.Endpoint('p1', hello=False)
+        stranger.send(pm.message('hello', **values),
+                      [os.pidfd_open(os.getpid())])
+        assert stranger.recv()[2] and stranger.is_closed(), values
+
+
+def test_errors():
+    with Guest('p1') as guest:
+        for name, values in (('lease', dict(count=0)), ('lease', dict(kind=4)),
+                             ('lease', dict(kind=2, count=0)),
+                             ('attach', dict(mgid=NOBODY))):
+            assert answers(guest, name, **values) == {
+                f'{name} {errno.EINVAL}'}, values
+        for kind in 1, 2, 3:
+            assert answers(guest, 'lease', kind=kind, first=0x1000,
+                           count=1 << 23) == {f'lease {errno.ENOMEM}'}
+        first = guest.lease(count=2)[1]
+        assert 'end' in answers(guest, 'release', first=first + 1)
+
+    with Guest('p1', qp_type=4) as guest:
+        for index in 0, 31:
+            answers(guest, 'resolve', gid=guest.address, peer_qpn=guest.qpn,
+                    gid_index=index)
+            assert bool(guest.word('resolved', 7)) == (not index)
+
+    with Guest('p1', ALL) as guest:
+        answers(guest, 'vm-state', problem=b'a\x1fb\x7fc' + b'd' * 256)
+        assert 'a?b?c' + 'd' * 250 + '"' in appctl('pvrdma/show',
+                                                   '--format=json')
+
+
+def test_others_qps():
+    for name in ('connect', 'disconnect', 'resolve', 'attach', 'detach',
+                 'release'):
+        with Guest('p1') as owner:
+            member = 'first' if name == 'release' else 'qpn'
+            for qpn in owner.qpn, owner.qpn ^ 0x8000:
+                assert is_violation(name, {member: qpn}), name
+            assert 'end' not in answers(owner, name, **{member: owner.qpn})
+
+
+def test_others_services():
+    with Guest('p1') as owner, Guest('p1') as other:
+        assert answers(owner, 'cm-listen') == {'cm-listen'}
+        for guest, own in (other, b'1'), (owner, b'2'):
+            assert answers(guest, 'cm-listen', own=own) == {
+                f'cm-listen {errno.EEXIST}'}
+        answers(other, 'cm-listen', own=b'2', on=0)
+        assert answers(other, 'cm-listen', own=b'2') == {
+            f'cm-listen {errno.EADDRINUSE}'}
+        for service in range(1, 1025):
+            found = answers(owner, 'cm-listen', service=service)
+        assert found == {f'cm-listen {errno.ENOSPC}'}
+
+
+@contextlib.contextmanager
+def connected(port='p2'):
+    flags = pm.MARKS | pm.DIRECT
+    with Guest('p1', flags) as a, Guest(port, flags) as b:
+        for one, other in (a, b), (b, a):
+            answers(one, 'connect', gid=other.address, peer_qpn=other.qpn)
+        a.heard()
+        yield a, b, a.word('channel')
+
+
+def check_channel(name, effect, **values):
+    """Only an end of the channel can cause 'effect' at its peer."""
+    with connected() as (a, b, channel), Guest('p1', ALL) as other:
+        answers(other, name, channel=channel, **values)
+        answers(a, name, channel=channel + 1000, **values)
+        assert not a.heard() | b.heard() | other.heard(), name
+        answers(a, name, channel=channel, **values)
+        assert b.heard() == {effect} - {None}, name
+
+
+def pin_path(path):
+    vsctl('set Interface p1 other_config:pvrdma-path=' + path)
+    with Guest('p2') as guest:
+        wait_for(path, lambda: 'verdict: ' + path in appctl(
+            'pvrdma/trace', 'p1', socket.inet_ntop(socket.AF_INET6,
+                                                   guest.address)))
+
+
+def test_others_channels():
+    for port in 'p1', 'p2':
+        port_client.set_options(port, direct_group='g')
+    vsctl('clear Port p3 tag')
+    wait_for('VLAN 0', lambda: not port_client.shown('p3')['vlan'])
+    check_channel('direct-share', 'direct-share', fds=SEALED)
+    check_channel('want-lane', 'lane')
+    check_channel('want-lane', None, n_lanes=0)
+    check_channel('broken', 'revoke', error=errno.EMFILE)
+    for name, values in (('broken', dict(error=errno.EPROTO)), ('marks', {}),
+                         ('hca-key', dict(qpn=0)), ('transport', dict(op=6)),
+                         ('held-stream', dict(fds=TCP))):
+        check_channel(name, None, **values)
+    with connected('p3') as (a, b, channel):
+        answers(a, 'direct-share', channel=channel, fds=SEALED)
+        assert not b.heard()
+        for n in range(1, 5):
+            assert ('lane' in answers(a, 'want-lane', channel=channel,
+                                      n_lanes=n)) == (n < 4)
+        assert 'end' in answers(a, 'want-lane', channel=channel, n_lanes=5)
+
+    pin_path('tcp')
+    check_channel('marks', 'marks')
+    check_channel('broken', 'stream')
+    check_channel('transport', None, op=6)
+    with connected() as (a, b, channel):
+        assert answers(a, 'broken', channel=channel) == {'stream'}
+        assert not answers(a, 'broken', channel=channel)
+        assert 'end' in answers(a, 'broken', channel=channel, lane=4)
+
+
+def test_claims():
+    """A QP says that it is on a channel which does not lead to its peer."""
+    with connected() as (a, b, channel), Guest('p1') as other, \
+            Guest('p3') as third:
+        for claimed in channel, channel + 1000:
+            assert 'revoke' in answers(other, 'connect', gid=b.address,
+                                       peer_qpn=b.qpn, channel=claimed)
+            assert b'no such channel' in other.last['revoke']
+        for guest, peer, claimed in ((other, b, channel), (other, a, channel),
+                                     (a, third, channel), (a, b, channel + 9),
+                                     (a, b, channel)):
+            assert ('resolved' in answers(
+                guest, 'resolve', qpn=guest.add_qp(4), gid=peer.address,
+                peer_qpn=5, channel=claimed)) == (
+                    (guest, peer, claimed) != (a, b, channel))
+
+
+port_client.Place.rundir = os.environ['PVRDMA_RUNDIR']
+run_tests(globals(), sys.argv[1:])

@@ -1,0 +1,461 @@
+# SPDX-License-Identifier: Apache-2.0
+# Copyright (c) 2026 The ovs-pvrdma authors.
+"""Each message of another host with a member that is missing, beyond its bound
+or about something else, and from a third host.  The right message follows.
+
+usage: far-refusals.py TEST...
+
+Runs in the network of h2, and plays two hosts for h1: h0, which drives their
+channels, and h9, whose channels h1 drives.
+"""
+import contextlib
+import errno
+import json
+import secrets
+import socket
+import struct
+import sys
+
+sys.dont_write_bytecode = True
+import port_client                                      # noqa: E402
+import port_messages as pm                              # noqa: E402
+from commands import appctl, ctl, on, scaled, vsctl, wait_for   # noqa: E402
+from far import pid_of, run_tests, rundir               # noqa: E402
+from impostor import DATA, H1, QPN, Agent               # noqa: E402
+
+ID, OTHER_ID, GID, GROUP = '05' * 16, '06' * 16, 'fd00::99', 'ff0e::1'
+BITS_24, BITS_32 = (1 << 24) - 1, (1 << 32) - 1
+NOT_ID = ID[2:], ID + '00', 'x' + ID[1:]
+
+# The largest valid value of each member, and others that are not valid.
+MEMBERS = {name: values for names, *values in (
+    ('channel session from_session to_session endpoint peer', ID, *NOT_ID),
+    ('gid peer_gid from_gid to_gid', GID, 'fd00:'), ('mgid', GROUP, GID),
+    ('switch port from_port', 'n' * 107, 'n' * 108),
+    ('reason guest_reason data', ''), ('members', []),
+    ('qpn peer_qpn bulk_qpn psn', BITS_24), ('lid', 0xffff), ('lane', 3),
+    ('generation attempt mtu service state hca_qpn to op rkey hca_rkey number '
+     'psn. error.', BITS_32),
+    ('lanes', 4), ('qp_type', 255), ('tries', 10), ('size', 384),
+    ('error', 4095), ('error..', 4095, 0), ('answer', 3, 0), ('count', 128, 0),
+) for name in names.split()}
+SENDER, PAIR = 'switch port gid session', 'channel qpn peer_qpn'
+ENDS = 'switch from_port from_session from_gid to_session to_gid'
+CM = 'gid endpoint peer_gid peer service tries size data'
+FORMS = {
+    'wish': SENDER + ' qpn peer_qpn peer_gid qp_type',
+    'unwish': 'switch port qpn',
+    'answer': 'port qpn answer reason guest_reason',
+    'bind bound await unbind move moved': PAIR,
+    'open': 'channel lane generation ' + ENDS,
+    'opened later': 'channel lane',
+    'refused close stale': 'channel',
+    'broken': 'channel lane generation',
+    'want': ENDS,
+    'want-lane': 'channel lanes',
+    'marks': 'channel count',
+    'hca-qp': PAIR + ' state hca_qpn psn. error. to',
+    'hca-key': PAIR + ' op rkey hca_rkey error. number',
+    'transport-open transport-opened':
+        'channel lane attempt gid lid qpn bulk_qpn psn mtu',
+    'transport-end': 'channel lane attempt error',
+    'resolve': SENDER + ' qpn peer_qpn peer_gid',
+    'resolved': 'session qpn peer_qpn peer_gid',
+    'unwanted': 'from_session to_session',
+    'mcast unmcast': SENDER + ' mgid',
+    'members': 'session mgid members',
+    'cm': 'switch port ' + CM,
+    'cm-failed': CM + ' error..',
+}
+UPLINK = dict(path='hca', hca_gid='::ffff:10.9.0.2', hca_lid=0, hca_mtu=1024)
+WRONG_UPLINK = dict(hca_gid=None, hca_lid=1 << 16, hca_mtu=(1000, 128, 8192))
+END = dict(gid=GID, lid=0, qpn=1, bulk_qpn=2, psn=3, mtu=1024)
+
+
+class Host(Agent):
+    def __init__(self, number):
+        super().__init__(f'h{number}')
+        self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        self.ip, self.gid = f'10.1.0.5{number}', f'fd00::5{number}'
+        self.end = dict(switch='dvs0', port=f'h{number}p1', gid=self.gid,
+                        session=ID)
+        self.last = {}
+
+    def heard(self):
+        """Returns the methods that h1 has sent since the last call."""
+        methods = set()
+        self.say('resolve', **self.end, qpn=0, peer_qpn=0, peer_gid='::')
+        for method, params in iter(self.hear, None):
+            if params.get('peer_gid') == '::':
+                return methods
+            methods.add('resolved' if 'target' in params else 'unresolved'
+                        if method == 'resolved' else method)
+            self.last[method] = params
+        raise AssertionError('h1 has hung up')
+
+
+class Dialogue(contextlib.ExitStack):
+    """Between a new guest of h1 and a host.  What the guest hears is named
+    "guest NAME"."""
+
+    def __init__(self, number, flags=0, port='h1p1', **hello):
+        super().__init__()
+        self.host, self.third = Host(number), Host(9 - number)
+        self.guest = self.enter_context(pm.Guest(port, flags | pm.MARKS,
+                                                 **hello))
+        self.other = self.enter_context(pm.Guest(port, flags | pm.MARKS))
+        self.gid = socket.inet_ntop(socket.AF_INET6, self.guest.address)
+        self.peer = dict(gid=pm.gid_of(self.host.gid), peer_qpn=QPN,
+                         qpn=self.guest.qpn)
+        self.qpns = dict(qpn=QPN, peer_qpn=self.guest.qpn)
+        self.effects()
+
+    def effects(self):
+        found = set()
+        for _ in range(2):
+            assert 'end' not in self.other.heard()
+            found |= self.host.heard() | self.third.heard()
+            found |= {f'guest {name}' for name in self.guest.heard()}
+        return found
+
+    def try_all(self, right, wrong, name, effect, valid, changes):
+        """Only 'valid', from the 'right' sender, has 'effect'."""
+        trials = [(right, {member: value}) for member,
+                  values in changes.items()
+                  for value in (values if isinstance(values, tuple)
+                                else [values])]
+        for sender, change in [(wrong, {})] * bool(wrong) + trials:
+            sender.say(name, **{**valid, **change})
+            assert effect not in self.effects(), (name, change)
+        right.say(name, **valid)
+        wait_for(f'{effect} after {name}', lambda: effect in self.effects(),
+                 10)
+
+    def host_says(self, method, effect, valid, **changes):
+        self.try_all(self.host, self.third, method, effect, valid, changes)
+
+    def guest_says(self, name, effect, valid, **changes):
+        self.try_all(self.guest, 'channel' in valid and self.other, name,
+                     effect, valid, changes)
+
+    def in_vain(self, method, *parts, **params):
+        for part in parts:
+            params = {**part, **params}
+        self.host.say(method, **params)
+        assert not (found := self.effects() - {'guest answer'}), (method,
+                                                                  found)
+
+    def ends(self, asked):
+        return dict(switch='dvs0', from_port=self.host.end['port'],
+                    from_session=ID, from_gid=self.host.gid, to_gid=self.gid,
+                    to_session=self.host.last[asked]['session'])
+
+    def wrong_ends(self):
+        return dict(switch='dvs1', from_port=self.third.end['port'],
+                    from_gid=(GID, self.third.gid), to_session=OTHER_ID)
+
+    def wish(self, **more):
+        self.guest_says('connect', 'wish', self.peer)
+        return dict(self.host.end, **self.qpns, peer_gid=self.gid, qp_type=2,
+                    **more)
+
+    def opening(self, **more):
+        self.channel = dict(channel=secrets.token_hex(16))
+        return dict(self.ends('wish'), **self.channel, lane=0, generation=0,
+                    **more)
+
+    def dial(self):
+        stream = self.enter_context(socket.create_connection(
+            (H1, DATA), scaled(20), (self.host.ip, 0)))
+        stream.sendall(struct.pack(
+            '!8sHHI16s16s16x', b'PVRDMAST', 1, 4, 0,
+            *(bytes.fromhex(self.host.last['opened'][member])
+              for member in ('ticket', 'channel'))))
+        wait_for('the stream', lambda: 'guest channel' in self.effects())
+
+    def opened(self, **more):
+        asked = self.host.last['open']
+        self.channel = dict(channel=asked['channel'])
+        return dict(self.channel, lane=0, generation=asked['generation'],
+                    **more)
+
+    def accept(self, **changes):
+        """h1 dials only for the right "opened"."""
+        valid = self.opened(ticket=ID)
+        with socket.create_server((self.host.ip, DATA)) as server:
+            for member, value in changes.items():
+                self.in_vain('opened', valid,
+                             **{'ticket': OTHER_ID, member: value})
+            self.host.say('opened', **valid)
+            server.settimeout(scaled(20))
+            stream = self.enter_context(server.accept()[0])
+        assert bytes.fromhex(ID) in stream.recv(64, socket.MSG_WAITALL)
+        stream.sendall(b'PVRDMAST' + bytes(8))
+        wait_for('the stream', lambda: 'guest channel' in self.effects())
+
+    def bind(self, method, **changes):
+        self.pair = dict(self.channel, **self.qpns)
+        self.wrong_pair = dict(channel=OTHER_ID, qpn=QPN + 1,
+                               peer_qpn=self.other.qpn)
+        self.host_says(method, 'guest bound', self.pair, **self.wrong_pair,
+                       **changes)
+        self.own = dict(channel=self.guest.word('bound', 2))
+
+
+def test_forms():
+    def is_malformed(method, params):
+        host.say(method, **params)
+        host.heard()
+        control.send(b'{"id": 0, "method": "coverage/read-counter", '
+                     b'"params": ["peer_message_malformed"]}')
+        counts.append(int(json.loads(control.recv(4096))['result']))
+        return counts[-1] - counts[-2]
+
+    host, counts, control = Host(0), [0], socket.socket(socket.AF_UNIX)
+    control.connect(f'{rundir("h1")}/ovs-pvrdmad.'
+                    f'{pid_of("h1", "ovs-pvrdmad")}.ctl')
+    for methods, names in FORMS.items():
+        members = {name.rstrip('.'): MEMBERS[name] for name in names.split()}
+        valid = {name: values[0] for name, values in members.items()}
+        for method in methods.split():
+            assert not is_malformed(method, valid), method
+            for name, (right, *wrong) in members.items():
+                wrong += [-1, right + 1] if isinstance(right, int) else []
+                for value in {}, *wrong:
+                    assert is_malformed(method, {**valid, name: value}), (
+                        method, name, value)
+                assert is_malformed(method, {key: valid[key] for key in valid
+                                             if key != name}), (method, name)
+
+
+def test_links():
+    for method, params in (('close', []), ('close', [1]), ('close', [{}, {}]),
+                           ('batch', []), ('batch', [1, {}]),
+                           ('batch', ['close', {}, 'close'])):
+        for request in dict(params=params, id=None), dict(params=[{}], id=1):
+            host = Host(0)
+            host.heard()
+            host.socket.sendall(json.dumps(dict(request,
+                                                method=method)).encode())
+            host.say('resolve', **host.end, qpn=0, peer_qpn=0, peer_gid='::')
+            assert host.hear_until_end()
+
+
+def test_following():
+    with Dialogue(0) as d:
+        d.host.say('wish', **d.wish())
+        d.effects()
+        answer = dict(port='h1p1', qpn=d.guest.qpn, answer=2, reason='r',
+                      guest_reason='r')
+        d.host_says('answer', 'guest answer', answer, port=('h1p2', 'none'),
+                    qpn=(d.other.qpn, 0x8000))
+        opening = d.opening()
+        d.host.say('open', **opening, **UPLINK)
+        assert 'refused' in d.effects()
+        d.host_says('open', 'opened', opening, **d.wrong_ends(), generation=1,
+                    lane=1)
+        d.in_vain('bind', d.channel, d.qpns)
+        d.third.say('open', **dict(opening, from_gid=d.third.gid,
+                                   from_port='h9p1'))
+        assert 'opened' not in d.effects()
+        d.dial()
+        d.bind('bind', binding=1)
+        d.host.say('answer', **answer)
+        assert not d.effects()
+
+        d.host_says('marks', 'guest marks',
+                    dict(d.channel, count=1, marks='00' * 12), count=2,
+                    marks=None, channel=OTHER_ID)
+        d.in_vain('want-lane', d.channel, lanes=1)
+        d.in_vain('opened', opening, ticket=ID)
+        d.in_vain('stale', d.channel)
+        d.host_says('open', 'opened', dict(opening, generation=1),
+                    generation=0)
+        d.host.say('want', **dict(d.ends('wish'), from_session=OTHER_ID))
+        assert d.effects() == {'unwanted'}
+        first = d.channel
+        d.host_says('open', 'opened', d.opening(from_session=OTHER_ID))
+        d.dial()
+        d.in_vain('move', d.pair, **d.channel)
+        for channel in d.channel, first:
+            d.in_vain('unbind', d.pair, **channel, reason='for a test')
+            assert ('for a test' in appctl('pvrdma/history', host='h1')) == (
+                channel == first)
+        d.host_says('close', 'guest revoke', d.channel, channel=OTHER_ID)
+
+
+def test_driving():
+    with Dialogue(9) as d:
+        d.host_says('wish', 'open', d.wish(), switch='dvs1', port='h0p1',
+                    gid=(GID, d.third.gid), qpn=QPN + 1, peer_qpn=d.other.qpn,
+                    peer_gid=GID, qp_type=3)
+        d.in_vain('want-lane', d.opened(), lanes=1)
+        d.in_vain('later', d.opened(), generation=7)
+        d.accept(generation=7, lane=1, ticket=None)
+        d.bind('bound')
+        d.in_vain('open', d.ends('wish'), d.opened(), generation=7)
+        d.in_vain('move', d.pair)
+        d.host_says('want-lane', 'open', dict(d.channel, lanes=1), lanes=0)
+        d.host_says('want', 'open',
+                    dict(d.ends('wish'), from_session=OTHER_ID),
+                    from_session=ID, **d.wrong_ends())
+
+
+def test_direct():
+    """The guest is told to connect only to its peer, on a high port."""
+    offer = dict(address='::ffff:10.1.0.59', tcp_port=1024, greeting=2 * ID,
+                 proof=2 * ID, relay=0)
+    for flags, change in (
+            (pm.SOCKETS, {}), (0, {}), *((pm.SOCKETS, change) for change in (
+                dict(address=GID), dict(address=None), dict(tcp_port=1023),
+                dict(tcp_port=66560), dict(greeting=ID), dict(proof=ID)))):
+        appctl('pvrdma/retry-streams', host='h1')
+        with Dialogue(9, flags, 'h1p2') as d:
+            d.host_says('wish', 'open', d.wish())
+            assert ('direct' in d.host.last['open']) == bool(flags), change
+            d.host.say('opened', **d.opened(**{**offer, **change}))
+            assert ('guest socket' in d.effects()) == bool(flags
+                                                           and not change)
+
+
+def test_datagrams():
+    with Dialogue(0, qp_type=4) as d:
+        d.host_says('resolve', 'resolved',
+                    dict(d.host.end, **d.qpns, peer_gid=d.gid), switch='dvs1',
+                    port='h9p1', gid=GID, peer_gid=GID, peer_qpn=d.other.qpn)
+        d.guest_says('resolve', 'resolve', d.peer)
+        asked = d.host.last['resolve']
+        d.in_vain('unwanted', from_session='00' * 16,
+                  to_session=asked['session'])
+        d.host_says('resolved', 'want', dict(asked, target=ID), qpn=1,
+                    peer_qpn=1, peer_gid=GID, session=OTHER_ID)
+        d.in_vain('resolved', asked)
+        d.host_says('unwanted', 'guest resolved', d.ends('resolve'),
+                    from_session=OTHER_ID, to_session=OTHER_ID)
+
+        d.guest_says('attach', 'guest attach',
+                     dict(qpn=d.guest.qpn, mgid=pm.gid_of(GROUP)))
+        for change in dict(port='h9p1'), dict(gid=GID), {}:
+            d.host.say('mcast', **{**d.host.end, **change}, mgid=GROUP)
+            d.effects()
+            assert len(d.host.last.pop('members')['members']) == (not change)
+        d.guest_says('resolve', 'mcast', dict(d.peer, gid=pm.gid_of(GROUP)))
+        d.host_says('members', 'want',
+                    dict(session=asked['session'], mgid=GROUP,
+                         members=[d.host.end]),
+                    session=OTHER_ID, mgid='ff0e::2', members=(
+                        [1], [d.third.end], *([{**d.host.end, member: None}]
+                                              for member in ('port', 'gid',
+                                                             'session'))))
+
+
+def test_cm():
+    with Dialogue(0) as d:
+        d.guest_says('cm-listen', 'guest cm-listen', dict(service=1))
+        request = dict(d.host.end, endpoint=ID, peer_gid=d.gid, peer='00' * 16,
+                       service=1, tries=0, size=1, data='01')
+        d.host_says('cm', 'guest cm', request, switch='dvs1', port='h9p1',
+                    gid=GID, peer_gid=GID, peer=OTHER_ID, service=2, gone=True,
+                    endpoint='ff' * 16, data=('0102', 'xx'))
+        d.guest_says('cm', 'cm', dict(own_gid=d.guest.address,
+                                      gid=d.peer['gid']), own_gid=b'1')
+        d.host_says('cm-failed', f'guest cm {errno.EIO}',
+                    dict(d.host.last['cm'], error=errno.EIO), gid=GID,
+                    endpoint=OTHER_ID, peer_gid=d.third.gid, data='00')
+
+
+def add_uplinks():
+    vsctl('--may-exist add-port dvs0 u1 -- set Interface u1 type=hca '
+          'options:device=hca1 -- set Interface h1p1 options:hca=trusted',
+          host='h1')
+    wait_for('path hca', lambda: 'verdict: hca' in appctl(
+        'pvrdma/trace', 'h1p1', 'fd00::50', host='h1'), 10)
+
+
+def test_offload():
+    add_uplinks()
+    with Dialogue(0, pm.HCA, high=1) as d:
+        d.host.say('wish', **d.wish(hca=True))
+        d.host_says('open', 'guest hca-channel', d.opening(**UPLINK),
+                    **WRONG_UPLINK)
+        made = dict(state=1, hca_qpn=9, psn=0, error=0, to=0)
+        d.in_vain('hca-qp', d.channel, d.qpns, made, state=7)
+        d.bind('bind')
+        d.host_says('hca-qp', 'guest hca-qp', dict(d.pair, **made), state=9,
+                    **d.wrong_pair)
+        d.guest_says('hca-qp', 'hca-qp',
+                     dict(d.own, **made, qpn=d.guest.qpn, peer_qpn=QPN),
+                     qpn=d.other.qpn, peer_qpn=1, channel=0)
+        d.guest_says('hca-key', 'hca-key', d.own, channel=0)
+        d.host_says('hca-key', 'guest hca-key', d.host.last['hca-key'], op=11)
+        d.in_vain('marks', d.channel, count=1, marks='00' * 12)
+        d.in_vain('broken', d.channel, lane=0, generation=0)
+        d.in_vain('opened', d.channel, UPLINK, lane=0)
+        d.guest.say('want-lane', **d.own)
+        assert not d.effects()
+    with Dialogue(9, pm.HCA, high=1) as d:
+        d.host_says('wish', 'open', d.wish(hca=True))
+        d.in_vain('hca-key', d.opened(), op=1, rkey=0, hca_rkey=0, error=0,
+                  qpn=0, peer_qpn=0, number=0)
+        d.host_says('opened', 'guest hca-channel', d.opened(**UPLINK),
+                    **WRONG_UPLINK)
+        d.in_vain('opened', d.opened(**UPLINK))
+        d.in_vain('want-lane', d.channel, lanes=1)
+
+
+def test_transport():
+    add_uplinks()
+    for flags in 0, pm.HCA | pm.RATE:
+        with Dialogue(0, flags) as d:
+            d.host.say('wish', **d.wish(transport=True))
+            d.host_says('open', 'opened', d.opening())
+            d.dial()
+            d.bind('bind')
+            attempt = dict(d.channel, lane=0, attempt=5)
+            d.guest.say('transport', **d.own, op=6)
+            d.host_says('transport-open',
+                        'guest transport' if flags else 'transport-end',
+                        dict(attempt, **END), mtu=1000)
+            if flags:
+                d.in_vain('transport-opened', attempt, END)
+                d.guest_says('transport', 'transport-opened',
+                             dict(d.own, op=4, attempt=5), attempt=6, lane=1,
+                             channel=0, op=5)
+                d.host_says('transport-end', 'guest transport',
+                            dict(attempt, error=errno.ECANCELED), attempt=6,
+                            lane=1)
+                d.in_vain('transport-end', attempt, error=errno.ECANCELED)
+    with Dialogue(9, pm.HCA | pm.RATE) as d:
+        d.host_says('wish', 'open', d.wish(transport=True))
+        d.accept()
+        d.host.say('bound', **d.channel, **d.qpns)
+        wait_for('a probe', lambda: 'transport' in d.guest.last
+                 or 'guest transport' in d.effects())
+        attempt = dict(d.channel, lane=0, attempt=d.guest.word('transport', 1))
+        d.host.say('transport-open', **attempt, **END)
+        assert not d.effects() & {'guest transport', 'transport-end'}
+        d.host_says('transport-opened', 'guest transport',
+                    dict(attempt, **END), attempt=attempt['attempt'] + 1,
+                    lane=1, mtu=1000)
+
+
+def add_host(n):
+    port = f'switch=dvs0 port=h{n}p1 host=h{n} claimed_at=1'
+    on('', *f'ip address add 10.1.0.5{n}/24 dev eth0'.split())
+    ctl(*f"""-- create Host name=h{n} encap_ip="10.1.0.5{n}" encap_port={DATA}
+        features:paths=hca -- create Uplink switch=dvs0 host=h{n} state=up
+        name=u port=1 mtu=1024 gid="::ffff:10.9.0.2" link_layer=ethernet
+        -- create Port switch=dvs0 name=h{n}p1 namespace=5{n}
+        -- create Port_Binding {port} up=true hw_version=18 ids=namespace
+        options:hca=trusted
+        -- create Port_Gid {port} gid="fd00::5{n}" type=rocev2""".split())
+    wait_for('the port', lambda: f'belongs to h{n}p1' in appctl(
+        'pvrdma/trace', 'h1p1', f'fd00::5{n}', host='h1'))
+
+
+port_client.Place.rundir = rundir('h1')
+vsctl('set Interface h1p1 options:trust=host -- remove Interface h1p2 options '
+      'trust', host='h1')
+add_host(0)
+add_host(9)
+run_tests(globals(), sys.argv[1:])
