@@ -10,6 +10,7 @@ import itertools
 import re
 import secrets
 
+import trust_table
 from cases import (LINK_CUT, TERMINATED, case, on_host, packets, resources,
                    want, want_in)
 from commands import scaled
@@ -242,6 +243,8 @@ def test_cm_host(bed):
     want('%s:%d' % (ours, number) in found
          and not any(one.startswith(('0.', '10.2.0.')) for one in found),
          listeners)
+    trust_table.check_status(trust_table.parse_status(first.run(
+        'cat $(grep -ls "^Name:.ovs-pvrdma-cm" /proc/[0-9]*/status)')))
     for address in ours, IP:
         want_in('echo ok', third.run(peer(bed, 'once', address, number)))
     server.text()

@@ -39,8 +39,7 @@ static const char *const plain_calls[] = {
 
     /* Sockets: QEMU's, the agent's and the streams that the agent passes. */
     "accept", "accept4", "connect", "getsockopt", "recv", "recvfrom",
-    "recvmmsg", "recvmsg", "send", "sendmmsg", "sendmsg", "sendto",
-    "setsockopt", "shutdown",
+    "recvmmsg", "recvmsg", "setsockopt", "shutdown",
 
     /* The tcp transport's zero-copy path. */
     "pipe2", "rt_sigpending", "splice", "vmsplice",
@@ -118,6 +117,12 @@ static const struct rule rules[] = {
     { "ioctl", 1, UINT32_MAX, SIOCOUTQ },
     { "prctl", 0, UINT32_MAX, PR_GET_NAME },
     { "prctl", 0, UINT32_MAX, PR_SET_TIMERSLACK },
+
+    /* This flag connects a TCP socket, and Landlock does not see that. */
+    { "send", 3, MSG_FASTOPEN, 0 },
+    { "sendmmsg", 3, MSG_FASTOPEN, 0 },
+    { "sendmsg", 2, MSG_FASTOPEN, 0 },
+    { "sendto", 3, MSG_FASTOPEN, 0 },
 };
 
 /* Not F_SETOWN, which would direct signals at other processes. */
@@ -287,13 +292,26 @@ confine_calls(scmp_filter_ctx filter, bool hca)
     seccomp_release(filter);
 }
 
+static long int
+get_landlock_version(void)
+{
+    return syscall(SYS_landlock_create_ruleset, NULL, 0,
+                   LANDLOCK_CREATE_RULESET_VERSION);
+}
+
+/* Returns whether Landlock has rules for TCP. */
+bool
+confine_can_hold_streams(void)
+{
+    return get_landlock_version() >= 4;
+}
+
 /* Returns whether the kernel has Landlock, without which a process that may
  * open an HCA could open any file of its user. */
 bool
 confine_can_allow_hca(void)
 {
-    return syscall(SYS_landlock_create_ruleset, NULL, 0,
-                   LANDLOCK_CREATE_RULESET_VERSION) > 0;
+    return get_landlock_version() > 0;
 }
 
 /* Keeps /dev/infiniband in existence, if the process is privileged.  A rule of
@@ -360,6 +378,28 @@ confine_files(bool hca)
     close(ruleset);
 }
 
+/* Keeps the TCP sockets that the agent passes from being bound or connected
+ * anew.  A filter cannot tell them from the port's socket.  Linux before 6.7
+ * has no such rule, and its headers lack the member. */
+static void
+confine_streams(void)
+{
+    enum { BIND_TCP = 1, CONNECT_TCP = 2 };
+    const struct {
+        uint64_t handled_access_fs, handled_access_net;
+    } attr = { 0, BIND_TCP | CONNECT_TCP };
+
+    if (confine_can_hold_streams()) {
+        int ruleset = (int) syscall(SYS_landlock_create_ruleset, &attr,
+                                    sizeof attr, 0);
+
+        if (ruleset < 0 || syscall(SYS_landlock_restrict_self, ruleset, 0)) {
+            fatal(tool_failure, "cannot apply Landlock: %s", strerror(errno));
+        }
+        close(ruleset);
+    }
+}
+
 /* Reports the call that the filter refused, and ends the process. */
 static void
 handle_sigsys(int signal_number, siginfo_t *info, void *context)
@@ -392,6 +432,7 @@ confine_process(bool hca)
         fatal(tool_failure, "cannot set no_new_privs: %s", strerror(errno));
     }
     confine_files(hca);
+    confine_streams();
     confine_calls(create_filter(SCMP_ACT_TRAP, plain_calls,
                                 N_ELEMENTS(plain_calls)), hca);
 }
@@ -416,6 +457,7 @@ confine_gateway(void)
         fatal(tool_failure, "cannot set no_new_privs: %s", strerror(errno));
     }
     confine_files(true);
+    confine_streams();
     confine_calls(filter, true);
 }
 

@@ -25,6 +25,7 @@
 #include <stdbool.h>
 
 bool confine_can_allow_hca(void);
+bool confine_can_hold_streams(void);
 void confine_keep_hca_directory(void);
 void confine_process(bool hca);
 void confine_gateway(void);

@@ -125,8 +125,22 @@ identity_assume(const struct identity *id)
     }
     if (set_groups(id) || setresgid(id->gid, id->gid, id->gid)
         || setresuid(id->uid, id->uid, id->uid)
-        || syscall(SYS_capset, &header, none)) {
+        || syscall(SYS_capset, &header, none)
+        || prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0)) {
         return errno;
     }
     return 0;
+}
+
+/* Drops all capabilities but CAP_SYS_PTRACE.  A process without that one keeps
+ * the others: it can inspect only processes that have no more than it. */
+void
+identity_keep_ptrace(void)
+{
+    struct __user_cap_header_struct header = { _LINUX_CAPABILITY_VERSION_3 };
+    const struct __user_cap_data_struct kept[_LINUX_CAPABILITY_U32S_3] = {
+        { CAP_TO_MASK(CAP_SYS_PTRACE), CAP_TO_MASK(CAP_SYS_PTRACE), 0 },
+    };
+
+    syscall(SYS_capset, &header, kept);
 }

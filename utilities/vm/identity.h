@@ -34,5 +34,6 @@ bool identity_init_user(struct identity *, const char *name);
 void identity_uninit(struct identity *);
 
 int identity_assume(const struct identity *);
+void identity_keep_ptrace(void);
 
 #endif /* utilities/vm/identity.h */

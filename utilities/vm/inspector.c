@@ -14,6 +14,7 @@
 #include "base/fd-msg.h"
 #include "tool/tool.h"
 #include "vm/confine.h"
+#include "vm/identity.h"
 #include "vm/title.h"
 
 /* The device's end of the connection. */
@@ -52,6 +53,7 @@ inspector_start(void)
     } else if (!pid) {
         close(fds[0]);
         title_set("pvrdma-inspect");
+        identity_keep_ptrace();
         confine_inspector();
         while (answer(fds[1])) {
             continue;

@@ -11,6 +11,7 @@ import os
 import socket
 import sys
 
+import trust_table
 from commands import scaled
 
 CHOWN, DAC_OVERRIDE, FOWNER, SETGID, SETUID, SETPCAP = 0, 1, 3, 6, 7, 8
@@ -76,6 +77,10 @@ def test_status():
     relay = far.relay_of('h1')
     check_agent(far.pid_of('h1', 'ovs-pvrdmad'))
     check_relay(relay)
+    if trust_table.PAGE.exists():       # An installed tree has no manual.
+        assert trust_table.check_family(relay) == {'ovs-pvrdma-relay'}
+        assert trust_table.check_family(far.pid_of('h1', 'ovs-pvrdmad')) >= {
+            'ovs-pvrdmad', 'ovs-pvrdma-tap'}
     with contextlib.suppress(FileNotFoundError):
         assert not os.listdir('/proc/%d/root' % relay)
     far.restart('h1', 'ovs-pvrdmad')

@@ -23,6 +23,7 @@ from ctl import refused, warned  # noqa: E402
 from far import ended, pid_of, restart, run_tests, stop  # noqa: E402
 from machines import fabric  # noqa: E402
 from played_vm import IO  # noqa: E402
+from trust_table import check_family  # noqa: E402
 
 migration = importlib.import_module('vm-migration')
 ARRAY, SECOND = fabric.ARRAYS
@@ -163,8 +164,7 @@ def test_data():
                     on('', *array.there, 'ovs-appctl', 'pvrdma/qps', 'adapter',
                        '--format=json'))}
 
-        status = Path(f'/proc/{guest.gateway_pid()}/status').read_text()
-        assert 'Seccomp:\t2' in status and 'CapPrm:\t' + '0' * 16 in status
+        assert check_family(guest.gateway_pid()) == {'ovs-pvrdma-nvme'}
 
 
 def test_refusals():

@@ -9,6 +9,7 @@ import signal
 import time
 from pathlib import Path
 
+import trust_table
 from commands import appctl, process_state, scaled, vsctl, wait_for
 from played_vm import IO, Vm, exact
 
@@ -83,8 +84,10 @@ def sleeping():
     with start(1, 'initiator') as guest, \
             start(2, 'target', '--doorbells=polled') as target:
         watchdog, server = guest.child('pvrdma-watchdog'), find_server(guest)
-        assert status(server, 'Seccomp') == '2'
-        assert not int(status(server, 'CapPrm'), 16)
+        if trust_table.PAGE.exists():   # An installed tree has no manual.
+            assert trust_table.check_family(guest.device.pid) == {
+                'pvrdma-' + name for name
+                in ('vm', 'worker', 'inspect', 'watchdog', 'wake')}
         assert not any('socket' in os.readlink(fd)
                        for fd in Path(f'/proc/{server}/fd').iterdir())
         guest.connect(target)

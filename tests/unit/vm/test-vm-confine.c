@@ -9,6 +9,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <linux/netlink.h>
+#include <netinet/in.h>
 #include <pthread.h>
 #include <signal.h>
 #include <stdbool.h>
@@ -37,6 +38,7 @@
 static pid_t parent;
 static int stream[2];
 static bool with_hca;           /* The child may open HCAs. */
+static bool as_gateway;
 
 /* Returns what 'action' returns in a confined child, which is 0 or an errno,
  * or the negated number of the signal that ended the child. */
@@ -48,7 +50,11 @@ run_confined(int (*action)(void))
 
     if (!pid) {
         setrlimit(RLIMIT_CORE, &(struct rlimit) { 0, 0 });
-        confine_process(with_hca);
+        if (as_gateway) {
+            confine_gateway();
+        } else {
+            confine_process(with_hca);
+        }
         _exit(action());
     }
     CU_ASSERT(pid > 0 && waitpid(pid, &status, 0) == pid);
@@ -187,6 +193,48 @@ test_confine_sockets(void)
     CU_ASSERT_EQUAL(run_confined(make_network_socket), REFUSED);
 }
 
+static int tcp_fd;
+static struct sockaddr_in elsewhere;
+
+static int
+connect_elsewhere(void)
+{
+    return errno_of(connect(tcp_fd, (struct sockaddr *) &elsewhere,
+                            sizeof elsewhere));
+}
+
+static int
+open_fast(void)
+{
+    return errno_of(sendto(tcp_fd, "", 1, MSG_FASTOPEN,
+                           (struct sockaddr *) &elsewhere, sizeof elsewhere));
+}
+
+/* A stream is such a socket after a connect() to AF_UNSPEC. */
+static void
+test_confine_streams(void)
+{
+    int listener = socket(AF_INET, SOCK_STREAM, 0);
+    socklen_t size = sizeof elsewhere;
+
+    elsewhere = (struct sockaddr_in) { .sin_family = AF_INET };
+    elsewhere.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
+    CU_ASSERT(!bind(listener, (struct sockaddr *) &elsewhere, size)
+              && !getsockname(listener, (struct sockaddr *) &elsewhere, &size)
+              && !listen(listener, 8));
+    for (int i = confine_can_allow_hca() ? 2 : 0; i >= 0; i--) {
+        with_hca = i > 0;
+        as_gateway = i > 1;
+        tcp_fd = socket(AF_INET, SOCK_STREAM, 0);
+        CU_ASSERT_EQUAL(run_confined(open_fast),
+                        as_gateway ? EOPNOTSUPP : REFUSED);
+        CU_ASSERT_EQUAL(run_confined(connect_elsewhere),
+                        confine_can_hold_streams() ? EACCES : 0);
+        close(tcp_fd);
+    }
+    close(listener);
+}
+
 static void
 test_confine_threads(void)
 {
@@ -288,6 +336,7 @@ main(void)
     CU_pSuite suite = CU_add_suite("confine", NULL, NULL);
     CU_ADD_TEST(suite, test_confine_splice);
     CU_ADD_TEST(suite, test_confine_sockets);
+    CU_ADD_TEST(suite, test_confine_streams);
     CU_ADD_TEST(suite, test_confine_threads);
     CU_ADD_TEST(suite, test_confine_processes);
     CU_ADD_TEST(suite, test_confine_runtime_calls);
