@@ -300,6 +300,7 @@ libpvrdma_la_SOURCES = \
 	lib/verbs/session-leases.c \
 	lib/verbs/sq.c \
 	lib/verbs/sq.h \
+	lib/verbs/server.h \
 	lib/verbs/srq.c \
 	lib/verbs/srq.h \
 	lib/verbs/stream-set.c \

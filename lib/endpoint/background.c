@@ -222,6 +222,18 @@ end_control(struct device *device)
     pthread_mutex_unlock(&device->mutex);
 }
 
+static void
+log_hand_overs(struct device *device)
+{
+    _Atomic unsigned int *n = device->n_hand_overs;
+
+    device_log(device, "lanes handed to the progress thread: %u armed, "
+               "%u silent, %u contended, %u posted, %u for a WRITE",
+               n[HAND_OVER_ARMED], n[HAND_OVER_SILENCE],
+               n[HAND_OVER_CONTENDED], n[HAND_OVER_POSTED],
+               n[HAND_OVER_VOLLEY]);
+}
+
 static void *
 background_main(void *device_)
 {
@@ -259,6 +271,7 @@ background_main(void *device_)
         more = background_serve(device, &bg.watched);
         begin_control(device);
     }
+    log_hand_overs(device);
     end_control(device);
     free(bg.watched.lanes);
     tools_hide_thread(false);

@@ -103,7 +103,7 @@ share(struct lane *lane)
 {
     lane->sleep.shared_ns = clock_now_ns() + SHARED_NS;
     atomic_store_explicit(&lane->sleep.n_armings, 0, memory_order_relaxed);
-    atomic_store_explicit(&lane->armed, true, memory_order_relaxed);
+    lane_hand_over(lane, HAND_OVER_CONTENDED);
     return true;
 }
 
@@ -121,7 +121,7 @@ await_get_fd(struct lane *lane)
 static bool
 has_sleeper(const struct lane *lane)
 {
-    return atomic_load_explicit(&lane->sleep.n, memory_order_relaxed);
+    return lane_server(lane) == SERVER_SLEEPER;
 }
 
 /* Takes what lies in the doorbell 'fd', so that it is heard again.  Returns
@@ -148,7 +148,7 @@ prepare(struct lane *lane, struct pollfd *fd)
     if (lane->held_up) {
         return TICK_NS;         /* What comes behind it has to wait. */
     }
-    if (atomic_load_explicit(&lane->left_to_pollers, memory_order_relaxed)) {
+    if (lane_is_polled(lane)) {
         lane_watch_bell(lane->device, lane, false);
     }
     bool nap = t->ops->may_nap && t->ops->may_nap(t);
@@ -159,7 +159,7 @@ prepare(struct lane *lane, struct pollfd *fd)
         return 0;
     }
     lane->sleep.heard = lane->n_heard;
-    atomic_fetch_add_explicit(&lane->sleep.n, 1, memory_order_relaxed);
+    lane_change_server(lane, SERVER_SLEEP);
     *fd = (struct pollfd) {
         .fd = await_get_fd(lane),
         .events = (nap ? 0 : POLLIN) | (t->unsent ? POLLOUT : 0),
@@ -193,8 +193,7 @@ await_progress(struct lane *lane, struct cq_poller *poller, bool *kickp)
     if (n || (lane->transport && lane->transport->got)) {
         lane_count_polls(lane, LANE_POLLS_PER_TICK);    /* It is a poller's. */
         /* It may not have heard of what came. */
-        *kickp = !atomic_load_explicit(&lane->left_to_pollers,
-                                       memory_order_relaxed);
+        *kickp = !lane_is_polled(lane);
     }
     atomic_store_explicit(&lane->sleep.polls,
                           atomic_load_explicit(&lane->polls,
@@ -324,8 +323,7 @@ await_end(struct await *await)
 {
     for (unsigned int i = 0; i < await->n; i++) {
         if (await->fds[i].fd >= 0) {
-            atomic_fetch_sub_explicit(&await->lanes[i]->sleep.n, 1,
-                                      memory_order_relaxed);
+            lane_change_server(await->lanes[i], SERVER_WAKE);
             await->fds[i].fd = -1;
         }
     }
@@ -366,9 +364,7 @@ await_leave(struct await *await)
     for (unsigned int i = 0; i < await->n; i++) {
         struct lane *lane = await->lanes[i];
 
-        /* Sequentially consistent: pairs with judge_pollers(). */
-        atomic_store(&lane->armed, true);
-        if (atomic_load(&lane->left_to_pollers)) {
+        if (lane_hand_over(lane, HAND_OVER_SILENCE)) {
             device_kick(lane->device);
         }
     }

@@ -148,7 +148,7 @@ serve_lane(struct lane_watch *w, struct round *round)
     struct lane *lane = w->lane;
     bool polled = atomic_load_explicit(&lane->polls, memory_order_relaxed)
                   != w->seen_polls
-                  && !atomic_load_explicit(&lane->armed, memory_order_relaxed);
+                  && !server_is_recalled(lane_server(lane));
     bool work = false;
 
     if (polled && !lane->rung) {
@@ -165,7 +165,7 @@ serve_lane(struct lane_watch *w, struct round *round)
         if (work) {
             lane->guarded = false;
         }
-        if (!work || (polled && lane->left_to_pollers)) {
+        if (!work || (polled && lane_is_polled(lane))) {
             lane->rung = false;         /* Who rang has been heard. */
         }
         struct transport_lane *t = lane->transport;
@@ -344,31 +344,22 @@ judge_pollers(struct lane_watch *w, uint64_t now)
     struct lane *lane = w->lane;
     uint32_t polls = atomic_load_explicit(&lane->polls, memory_order_relaxed);
     uint32_t n = polls - w->judged_polls;
-    bool visited = n >= LANE_POLLS_PER_TICK;
-    /* Who moves large messages comes seldom, and hardly ever leaves. */
-    bool left = visited || (n && spin_is_taken(&lane->lock));
-    int interval_ms = atomic_load(&lane->left_to_pollers)
-                      ? polled_timeout_ms(w, w->judged_ns)
-                      : BACKGROUND_TICK_MS;
-    bool judged = left || now - w->judged_ns >= interval_ms * CLOCK_NS_PER_MS;
+    /* A thread that moves large messages visits rarely, but holds the lock. */
+    bool is_polled = n >= LANE_POLLS_PER_TICK
+                     || (n && spin_is_taken(&lane->lock));
+    int interval_ms = lane_is_polled(lane) ? polled_timeout_ms(w, w->judged_ns)
+                                           : BACKGROUND_TICK_MS;
+    bool is_due = now - w->judged_ns >= interval_ms * CLOCK_NS_PER_MS;
+    enum server_event check = is_polled ? SERVER_CHECK_POLLED
+                              : is_due ? SERVER_CHECK_IDLE
+                              : SERVER_CHECK_EARLY;
+    enum server before = lane_change_server(lane, check);
 
     w->seen_polls = polls;
-    if (!judged) {              /* What was found last holds. */
-        left = atomic_load(&lane->left_to_pollers);
-        visited = atomic_load(&lane->visited);
-    }
-    if (!left || !atomic_load(&lane->left_to_pollers)) {
+    if (!server_is_program(before)) {
         w->left_ns = now;
     }
-    atomic_store(&lane->visited, visited);
-    atomic_store(&lane->left_to_pollers, left);
-    /* One of us sees what the other wrote: pairs with cq_arm(). */
-    if (atomic_load(&lane->armed)) {
-        atomic_store(&lane->armed, false);
-        atomic_store(&lane->left_to_pollers, false);
-        judged = true;
-    }
-    if (judged) {
+    if (check != SERVER_CHECK_EARLY || server_is_recalled(before)) {
         w->judged_polls = polls;
         w->judged_ns = now;
     }
@@ -401,9 +392,8 @@ prepare_lane(struct device *device, struct lane_watch *w, uint64_t now)
     struct lane *lane = w->lane;
 
     judge_pollers(w, now);
-    bool polled = atomic_load(&lane->left_to_pollers);
-    /* Nobody wakes us when pollers leave. */
-    bool tick = polled || atomic_load(&lane->visited);
+    bool polled = lane_is_polled(lane);
+    bool tick = server_has_visitors(lane_server(lane));
 
     if (polled && pollers_suffice(lane, now)) {
         lane->guarded = false;

@@ -277,8 +277,7 @@ is_for_events(const struct cq *cq, const struct lane *lane)
     return PV_UNLIKELY(lane_is_in_set(lane))
            && atomic_load_explicit(&lane->has_batches, memory_order_relaxed)
            && atomic_load_explicit(&cq->was_armed, memory_order_relaxed)
-           && !atomic_load_explicit(&lane->left_to_pollers,
-                                    memory_order_relaxed);
+           && !lane_is_polled(lane);
 }
 
 /* Serves the lanes of 'cq' until 'n' completions of it are in 'wc'.  Returns

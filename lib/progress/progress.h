@@ -112,8 +112,7 @@ lane_is_unattended(const struct lane *lane)
     return PV_UNLIKELY(lane->stream.fd >= 0)
            && ((!list_is_empty(&lane->ack_list) && !lane->idle_polls)
                || (lane->transport && lane->transport->got))
-           && !atomic_load_explicit(&lane->left_to_pollers,
-                                    memory_order_relaxed);
+           && !lane_is_polled(lane);
 }
 
 /* Returns the lanes of 'cq' and their number in '*np'.  Needs no lock. */

@@ -148,11 +148,8 @@ stay(struct lane *lane, bool *leftp)
 void
 volley_leave(struct lane *lane, bool left)
 {
-    if (!stay(lane, &left) && lane->pace->by_kernel
-        && !atomic_exchange_explicit(&lane->volley.handed_over, true,
-                                     memory_order_relaxed)) {
-        atomic_store_explicit(&lane->armed, true, memory_order_relaxed);
-        left = true;
+    if (!stay(lane, &left) && lane->pace->by_kernel) {
+        left |= lane_hand_over(lane, HAND_OVER_VOLLEY);
     }
     if (left) {
         device_kick(lane->device);

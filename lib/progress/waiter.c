@@ -38,23 +38,23 @@ should_poller_sleep(struct waiter *waiter, uint64_t now_ns)
 {
     bool is_crowded = waiter_is_crowded(waiter, now_ns);
 
-    if (!waiter->silent_ns
-        || (is_crowded && now_ns - waiter->asked_ns > GAP_NS)) {
-        waiter->silent_ns = now_ns;
+    if (!waiter->silent_since_ns
+        || (is_crowded && now_ns - waiter->asked_at_ns > GAP_NS)) {
+        waiter->silent_since_ns = now_ns;
     }
-    waiter->asked_ns = now_ns;
-    return is_crowded && now_ns - waiter->silent_ns
+    waiter->asked_at_ns = now_ns;
+    return is_crowded && now_ns - waiter->silent_since_ns
                          >= WAITER_SPIN_NS << waiter->n_mistakes;
 }
 
 static bool
 should_block(struct waiter *waiter, uint64_t now_ns)
 {
-    if (!waiter->silent_ns) {
-        waiter->silent_ns = now_ns;
+    if (!waiter->silent_since_ns) {
+        waiter->silent_since_ns = now_ns;
         return ++waiter->n_silences % (1U << waiter->n_mistakes);
     }
-    if (now_ns - waiter->silent_ns < WAITER_SPIN_NS) {
+    if (now_ns - waiter->silent_since_ns < WAITER_SPIN_NS) {
         return false;
     }
     judge(waiter, true);
@@ -70,15 +70,15 @@ waiter_decide(struct waiter *waiter, uint64_t now_ns)
         waiter_stop(waiter);
         return WAITER_SLEEP;
     }
-    return waiter_is_crowded(waiter, now_ns) || now_ns < waiter->alone_ns
-           || now_ns - waiter->silent_ns < WAITER_YIELD_NS
+    return waiter_is_crowded(waiter, now_ns) || now_ns < waiter->alone_until_ns
+           || now_ns - waiter->silent_since_ns < WAITER_YIELD_NS
            ? WAITER_SPIN : WAITER_YIELD;
 }
 
 void
 waiter_note_work(struct waiter *waiter)
 {
-    if (waiter->silent_ns && !waiter->is_poller) {
+    if (waiter->silent_since_ns && !waiter->is_poller) {
         judge(waiter, false);
     }
     waiter_stop(waiter);
@@ -88,17 +88,17 @@ void
 waiter_note_yield(struct waiter *waiter, uint64_t start_ns, uint64_t end_ns)
 {
     if (end_ns - start_ns >= SLOW_NS) {
-        if (start_ns < waiter->lost_ns + REPEAT_NS
-            || start_ns < waiter->crowded_ns + REPEAT_NS) {
-            waiter->crowded_ns = end_ns + CROWDED_NS;
+        if (start_ns < waiter->lost_at_ns + REPEAT_NS
+            || start_ns < waiter->crowded_until_ns + REPEAT_NS) {
+            waiter->crowded_until_ns = end_ns + CROWDED_NS;
         }
-        waiter->lost_ns = end_ns;
+        waiter->lost_at_ns = end_ns;
     } else if (end_ns - start_ns < WAITER_YIELD_NS && waiter->is_poller) {
-        waiter->alone_ns = end_ns + ALONE_NS;
+        waiter->alone_until_ns = end_ns + ALONE_NS;
     }
 
     /* A sleep would have been better, even if work has come by now. */
-    if (end_ns - start_ns >= WAITER_SPIN_NS && waiter->silent_ns
+    if (end_ns - start_ns >= WAITER_SPIN_NS && waiter->silent_since_ns
         && !waiter->is_poller) {
         judge(waiter, true);
         waiter_stop(waiter);

@@ -44,11 +44,11 @@ struct waiter {
     bool is_poller;             /* Immutable. */
     uint8_t n_mistakes;         /* The exponent of the back-off. */
     uint32_t n_silences;        /* Free-running. */
-    uint64_t silent_ns;         /* When the silence began; 0: there is none. */
-    uint64_t asked_ns;          /* The last waiter_decide(). */
-    uint64_t lost_ns;           /* The end of the last slow yield. */
-    uint64_t crowded_ns;        /* The processor is crowded until then. */
-    uint64_t alone_ns;          /* A poller does not yield until then. */
+    uint64_t silent_since_ns;   /* When the silence began; 0: there is none. */
+    uint64_t asked_at_ns;       /* The last waiter_decide(). */
+    uint64_t lost_at_ns;        /* The end of the last slow yield. */
+    uint64_t crowded_until_ns;  /* The processor is crowded until then. */
+    uint64_t alone_until_ns;    /* A poller does not yield until then. */
 };
 
 /* The decision, which reads no clock. */
@@ -60,14 +60,14 @@ void waiter_note_doze(struct waiter *, bool timed_out);
 static inline bool
 waiter_is_crowded(const struct waiter *waiter, uint64_t now_ns)
 {
-    return now_ns < waiter->crowded_ns;
+    return now_ns < waiter->crowded_until_ns;
 }
 
 /* Ends the silence without a verdict on the spin. */
 static inline void
 waiter_stop(struct waiter *waiter)
 {
-    waiter->silent_ns = 0;
+    waiter->silent_since_ns = 0;
 }
 
 /* The actions. */

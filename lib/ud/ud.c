@@ -39,7 +39,7 @@ ud_create(struct qp *qp)
     list_init(&ud->home.turns);
     list_init(&ud->home.ack_list);
     /* What is left over waits elsewhere: the home is nobody's to serve. */
-    atomic_init(&ud->home.left_to_pollers, true);
+    atomic_init(&ud->home.server, SERVER_POLLER);
     list_init(&ud->dests);
     spin_init(&ud->rx_lock);
     list_init(&ud->waiting);

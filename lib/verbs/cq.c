@@ -438,8 +438,8 @@ cq_stamp(struct cq *cq)
     return cq->stamps ? 0 : ENOMEM;
 }
 
-/* A CQ of 'lane' was armed.  Returns whether the lane is the background
- * thread's from now on: the caller is not expected to sleep over it. */
+/* A CQ of 'lane' was armed.  Hands the lane over, unless the caller is
+ * expected to wait on it.  Returns as lane_hand_over(). */
 static bool
 hand_over(struct lane *lane)
 {
@@ -452,8 +452,7 @@ hand_over(struct lane *lane)
         atomic_store_explicit(&sleep->n_armings, n - 1, memory_order_relaxed);
         return false;
     }
-    atomic_store_explicit(&lane->armed, true, memory_order_relaxed);
-    return true;
+    return lane_hand_over(lane, HAND_OVER_ARMED);
 }
 
 /* Reports that 'cq' is in error.  The progress thread then fails its QPs. */
@@ -526,19 +525,12 @@ cq_hand_over(struct cq *cq)
 {
     const struct cq_lanes *lanes = atomic_load(&cq->lanes);
     uint32_t n_lanes = atomic_load(&lanes->n);
-    bool any = false, left = false;
+    bool must_wake = false;
+
     for (uint32_t i = 0; i < n_lanes; i++) {
-        any = hand_over(atomic_load(&lanes->entries[i].lane)) || any;
+        must_wake |= hand_over(atomic_load(&lanes->entries[i].lane));
     }
-    /* One of us sees what the other wrote: pairs with judge_pollers(). */
-    atomic_thread_fence(memory_order_seq_cst);
-    for (uint32_t i = 0; any && i < n_lanes; i++) {
-        const struct lane *lane = atomic_load(&lanes->entries[i].lane);
-        left = left || (atomic_load_explicit(&lane->armed,
-                                             memory_order_relaxed)
-                        && atomic_load(&lane->left_to_pollers));
-    }
-    if (left) {
+    if (must_wake) {
         device_kick(cq->device);
     }
 }

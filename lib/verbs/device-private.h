@@ -30,6 +30,7 @@
 #include "verbs/engine.h"
 #include "verbs/intake.h"
 #include "verbs/lane.h"
+#include "verbs/server.h"
 #include "verbs/stream-set.h"
 #include "wire/counters.h"
 
@@ -193,6 +194,7 @@ struct device {
     _Atomic bool told;          /* Some lane has 'told'. */
     _Atomic bool controlling;   /* It may hold any lane. */
     _Atomic uint32_t control_epoch;     /* Times that all were read. */
+    _Atomic unsigned int n_hand_overs[HAND_OVER_N_CAUSES];
     struct wake_list wakes;     /* Of the program, by the present visit. */
 
     /* For progress/blockage.h. */

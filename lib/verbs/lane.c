@@ -84,6 +84,19 @@ lane_swap_transport(struct lane *lane, struct transport_lane *transport)
     pacer_attach(lane);
 }
 
+/* Has the progress thread serve 'lane'.  Returns true if the caller must wake
+ * that thread with device_kick().  Needs no lock. */
+bool
+lane_hand_over(struct lane *lane, enum hand_over_cause cause)
+{
+    if (!server_is_program(lane_change_server(lane, SERVER_HAND_OVER))) {
+        return false;
+    }
+    atomic_fetch_add_explicit(&lane->device->n_hand_overs[cause], 1,
+                              memory_order_relaxed);
+    return true;
+}
+
 /* Lets the background thread know, or no longer, when the peer of 'lane',
  * which is held, rings; in any case, when it hangs up. */
 void

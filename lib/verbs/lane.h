@@ -35,6 +35,7 @@
 #include "transport/transport-provider.h"
 #include "verbs/pacer.h"
 #include "verbs/room.h"
+#include "verbs/server.h"
 #include "verbs/volley.h"
 #include "wire/chan-msg.h"
 
@@ -168,8 +169,6 @@ struct lane_stream {
 
 /* Threads that wait for an event and sleep over a lane: see await.h. */
 struct lane_sleep {
-    _Atomic uint32_t n;         /* Who do so now. */
-
     /* The one that did last: the lane is not the background thread's if he
      * arms a CQ, this many times, as he is about to be back. */
     _Atomic spread_user sleeper;
@@ -292,12 +291,11 @@ struct lane {
     /* Pollers and the background thread. */
     _Atomic uint32_t polls;     /* Visits by pollers. */
     _Atomic bool patience;      /* A pause is to be made before the next. */
-    _Atomic bool left_to_pollers;       /* Background does not serve it. */
-    _Atomic bool visited;       /* Pollers come, even if they arm.  Background
-                                 * looks every tick. */
-    _Atomic bool armed;         /* One of its CQs was: it is background's. */
+    _Atomic uint8_t server;     /* enum server. */
     _Atomic bool has_batches;   /* The progress thread corks it for an event
                                  * loop. */
+
+    /* The progress thread's notes on the doorbell. */
     bool rung;                  /* Someone asks us to serve it. */
     bool guarded;               /* 'asleep' was set. */
 
@@ -518,6 +516,35 @@ lane_is_left(const struct lane *lane)
            || (lane->stream.fd >= 0 && !lane->stream.watched);
 }
 
+static inline enum server
+lane_server(const struct lane *lane)
+{
+    return atomic_load_explicit(&lane->server, memory_order_relaxed);
+}
+
+/* Returns true if the progress thread leaves 'lane' to the program. */
+static inline bool
+lane_is_polled(const struct lane *lane)
+{
+    return server_is_program(lane_server(lane));
+}
+
+/* Returns the server of 'lane' before 'event'.  Needs no lock. */
+static inline enum server
+lane_change_server(struct lane *lane, enum server_event event)
+{
+    uint8_t old = atomic_load(&lane->server);
+
+    while (server_next(old, event) != old
+           && !atomic_compare_exchange_weak(&lane->server, &old,
+                                            server_next(old, event))) {
+        continue;
+    }
+    return old;
+}
+
+bool lane_hand_over(struct lane *, enum hand_over_cause);
+
 /* Something is to be done on 'lane', which is held, and is left to others.
  * Returns true if these are the background thread, which has to be woken: no
  * poller is about to come. */
@@ -527,15 +554,12 @@ lane_leave(struct lane *lane)
     if (lane_is_in_set(lane)) {
         lane_want_visits(lane, true);
     }
-    if (PV_LIKELY(atomic_load_explicit(&lane->left_to_pollers,
-                                       memory_order_relaxed))) {
-        if (PV_LIKELY(!atomic_load_explicit(&lane->sleep.n,
-                                            memory_order_relaxed))) {
-            return false;
-        }
-        atomic_store_explicit(&lane->armed, true, memory_order_relaxed);
+
+    enum server server = lane_server(lane);
+    if (PV_UNLIKELY(server == SERVER_SLEEPER)) {
+        lane_hand_over(lane, HAND_OVER_POSTED);
     }
-    return true;
+    return server != SERVER_POLLER;
 }
 
 void lane_end_post(struct lane *lane, bool left) PV_RELEASES(lane->lock);

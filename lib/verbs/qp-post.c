@@ -47,10 +47,8 @@ may_gather(const struct lane *lane, uint32_t n_under_way)
     return lane->transport && lane->transport->unsent
            && lane->transport->unsent < (turns_alone(lane) - 1) * TURN_BYTES
            && n_under_way >= GATHER_AFTER
-           && (atomic_load_explicit(&lane->visited, memory_order_relaxed)
-               || atomic_load_explicit(&lane->left_to_pollers,
-                                       memory_order_relaxed))
-           && !atomic_load_explicit(&lane->sleep.n, memory_order_relaxed);
+           && server_has_visitors(lane_server(lane))
+           && lane_server(lane) != SERVER_SLEEPER;
 }
 
 /* Sends what was posted and gives 'qp' up.  Returns 0, so that a verb can end

@@ -35,8 +35,6 @@
 /* A lane's. */
 struct lane_volley {
     _Atomic bool on;            /* Both ends write in turn. */
-    _Atomic bool handed_over;   /* To the background thread, since a request
-                                 * went out. */
     bool is_answer;             /* The last WRITE was begun when the peer had
                                  * executed all that we had sent. */
     bool writing;               /* It is under way. */
@@ -57,7 +55,6 @@ static inline void
 volley_reset(struct lane_volley *v)
 {
     atomic_store_explicit(&v->on, false, memory_order_relaxed);
-    atomic_store_explicit(&v->handed_over, false, memory_order_relaxed);
     v->is_answer = v->writing = false;
     v->answered = true;
     v->n_sent = VOLLEY_MAX + 1;
@@ -75,7 +72,6 @@ volley_sent(struct lane_volley *v)
         v->n_expected = v->n_came;
     }
     v->answered = true;
-    atomic_store_explicit(&v->handed_over, false, memory_order_relaxed);
     if (v->n_sent > VOLLEY_MAX) {
         atomic_store_explicit(&v->on, false, memory_order_relaxed);
     }

@@ -42,7 +42,7 @@ stepped_take_over(void)
         poller_stop(&dev->poller);
         background_stop(dev->core);
         for (size_t i = 1; i < dev->core->n_lanes; i++) {
-            atomic_store(&dev->core->lanes[i]->left_to_pollers, true);
+            atomic_store(&dev->core->lanes[i]->server, SERVER_POLLER);
             lane_stream_unlist(dev->core->lanes[i]);
         }
     }

@@ -17,7 +17,7 @@
 static bool
 is_left(struct lane *lane)
 {
-    return atomic_load(&lane->left_to_pollers);
+    return lane_is_polled(lane);
 }
 
 /* Polls everything until the background thread, which is woken now and then as
