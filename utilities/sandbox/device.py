@@ -1,10 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
 # Copyright (c) 2026 The ovs-pvrdma authors.
-"""--exec: one device that looks like Soft-RoCE on this machine's interface.
+"""--exec: devices, of which the first looks like Soft-RoCE on this machine's
+interface.
 
 The command stays in this machine's network, and keeps its user.  Only its view
 of /sys/class is its own."""
 import ctypes
+import fcntl
 import os
 import shlex
 import shutil
@@ -17,12 +19,15 @@ from typing import Callable
 import processes
 from processes import LIBC, START_TIMEOUT_S
 
-PORT = 'rdma0'
+MAX_DEVICES = 16
+HOST_DEVICES = 'PVRDMA_HOST_DEVICES'
 CLASSES = Path('/sys/class')
 OURS = 'infiniband', 'infiniband_verbs'
 CLONE_NEWNS = 0x00020000
 CLONE_NEWUSER = 0x10000000
 MS_BIND, MS_REC, MS_SLAVE = 1 << 12, 1 << 14, 1 << 19
+SIOCGIFADDR, SIOCGIFHWADDR = 0x8915, 0x8927
+ARPHRD_ETHER = (1).to_bytes(2, sys.byteorder)
 
 check: Callable[[int], None] = processes.check
 
@@ -35,6 +40,72 @@ def find_address() -> str:
         except OSError:
             return '127.0.0.1'
         return str(probe.getsockname()[0])
+
+
+def ask_interface(name: str, request: int) -> bytes:
+    """Returns the struct sockaddr that the ioctl gives, or nothing."""
+    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as probe:
+        try:
+            return fcntl.ioctl(probe, request,
+                               os.fsencode(name).ljust(40, b'\0'))[16:]
+        except OSError:
+            return b''
+
+
+def find_mac(address: str) -> str:
+    """Returns the MAC of the Ethernet interface with 'address', or ''."""
+    for _, name in socket.if_nameindex():
+        link = ask_interface(name, SIOCGIFHWADDR)
+        if link.startswith(ARPHRD_ETHER) and any(link[2:8]) and ask_interface(
+                name, SIOCGIFADDR)[4:8] == socket.inet_aton(address):
+            return link[2:8].hex(':')
+    return ''
+
+
+def hides_host_devices() -> bool:
+    return os.environ.get(HOST_DEVICES) == 'no'
+
+
+def list_host_devices() -> list[str]:
+    """Returns the machine's own devices that the command will see."""
+    return [] if hides_host_devices() else sorted(
+        path.name for path in CLASSES.glob('infiniband/*'))
+
+
+def plan_ports(ports: list[str], env: dict[str, str]) -> dict[str, list[str]]:
+    """Returns each port's settings, and puts the addresses into 'env'.  Those
+    of further devices are from the range that RFC 2544 reserves for tests."""
+    addresses = [find_address(),
+                 *(f'198.18.{i}.1' for i in range(1, len(ports)))]
+    env['PVRDMA_ADDRESS'] = addresses[0]
+    env['PVRDMA_ADDRESSES'] = ' '.join(addresses)
+    settings = {port: [f'options:ip={address}']
+                for port, address in zip(ports, addresses)}
+    if others := list_host_devices():
+        # One of them may have the interface's MAC, and so that GUID.
+        print("pvrdma-sandbox: the command also sees this machine's "
+              f'{", ".join(others)}; give --hide-host-devices for the same '
+              'devices on every machine', file=sys.stderr)
+    elif mac := find_mac(addresses[0]):
+        settings[ports[0]].append(f'options:mac="{mac}"')
+    return settings
+
+
+def make_shared_dir(top: Path) -> Path:
+    """Makes a directory in 'top' that other users reach only by a secret name,
+    which pvrdma-run puts into the command's environment.  Returns another
+    name, for command lines and sockets, which all users can read."""
+    secret = top / os.urandom(12).hex()
+    secret.mkdir()
+    for path in secret, top:
+        path.chmod(0o711)
+    (top / 'own').mkdir(mode=0o700)
+    (top / 'own/run').symlink_to(secret)
+    return top / 'own/run'
+
+
+def run_words(ports: list[str]) -> list[str]:
+    return ['pvrdma-run', '--force', *(f'--port={p}' for p in ports), '--']
 
 
 def add_command(env: dict[str, str], name: str, script: str) -> None:
@@ -80,16 +151,17 @@ def overlay_classes(tree: Path) -> None:
             mount(str(hosts / name), CLASSES / name, flags=MS_BIND | MS_REC)
             continue
         links = {path.name: path for path in (tree / name).iterdir()}
-        links |= {path.name: path.readlink()
-                  for path in hosts.glob(f'{name}/*') if path.is_symlink()}
+        if not hides_host_devices():
+            links |= {path.name: path.readlink()
+                      for path in hosts.glob(f'{name}/*') if path.is_symlink()}
         for entry, target in links.items():
             (CLASSES / name / entry).symlink_to(target)
 
 
-def prepare_sysfs(env: dict[str, str]) -> Callable[[], None]:
+def prepare_sysfs(ports: list[str], env: dict[str, str]) -> Callable[[], None]:
     """Returns what the command has to run before it starts."""
     tree = Path(subprocess.check_output(
-        ['pvrdma-run', 'sh', '-c', f'cd {CLASSES / OURS[0]} && pwd -P'],
+        [*run_words(ports), 'sh', '-c', f'cd {CLASSES / OURS[0]} && pwd -P'],
         env=env, text=True, timeout=START_TIMEOUT_S).strip()).parent
     try:
         subprocess.run(['true'], check=True,

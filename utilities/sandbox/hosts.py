@@ -11,9 +11,12 @@ import os
 import random
 import shlex
 import socket
+import sys
 import uuid
+from pathlib import Path
 
 import database
+import device
 from processes import Error, in_new_host, run_tool
 from switch import BRIDGE, Switch, base_environment
 
@@ -112,6 +115,32 @@ class Hosts:
             self.ip('link', 'set', 'eth1', 'up', namespace=host.namespace)
             host.tool('ovs-vsctl', 'add-port', BRIDGE, 'eth1')
 
+    def name_hosts(self) -> None:
+        """Adds the hosts to /etc/hosts of the sandbox's mount namespace."""
+        theirs, ours = Path('/etc/hosts'), Path(self.sandbox.dir, 'hosts')
+        lines = ''.join(f'{self.address(i + 1)} {host.name}\n'
+                        for i, host in enumerate(self.hosts))
+        try:
+            ours.write_bytes(lines.encode() + theirs.read_bytes())
+            ours.chmod(0o644)
+            device.mount(str(ours), theirs, flags=device.MS_BIND)
+        except OSError as error:
+            print(f'pvrdma-sandbox: {theirs}: {error.strerror}; name the '
+                  'hosts by their addresses', file=sys.stderr)
+
+    def wrap_run(self) -> None:
+        """A launcher such as mpiexec copies its own host's environment to the
+        ranks of other hosts.  So pvrdma-run goes by the host's name."""
+        link = Path(self.sandbox.bindir, 'pvrdma-run')
+        program = shlex.quote(str(link.readlink()))
+        env = shlex.quote(self.sandbox.dir) + '/$pvrdma_host/env'
+        link.unlink()
+        device.add_command(self.env, link.name, f"""\
+read -r pvrdma_host </proc/sys/kernel/hostname
+test "$pvrdma_host" = "$PVRDMA_HOST" || test ! -f {env} ||
+    eval "$(grep -E '^export (OVS_|PVRDMA_(ADDRESS|HOST|RUNDIR)=)' {env})"
+exec {program} "$@\"""")
+
     # --- Hosts ---
 
     def make_host(self, number):
@@ -176,6 +205,9 @@ class Hosts:
         self.make_fabric()
         for number in range(1, self.options.hosts + 1):
             self.make_host(number)
+        if self.namespaces:
+            self.name_hosts()
+            self.wrap_run()
         self.database.start()
         for host in self.hosts:
             host.start_database()
@@ -183,8 +215,8 @@ class Hosts:
             host.start_switch(is_stock=self.options.as_packaged)
         settings = ['options:trust=host'] * (self.options.trust == 'host')
         for host in [] if self.options.bare else self.hosts:
-            host.add_ports([host.name + port for port in self.options.ports],
-                           *settings)
+            host.add_ports({host.name + port: settings
+                            for port in self.options.ports})
         if self.options.ethernet:
             self.make_ethernet()
         self.wait_for_hosts()

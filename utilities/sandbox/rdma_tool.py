@@ -53,6 +53,9 @@ def format_row(row: Row) -> str:
 
 
 def run_real() -> NoReturn:
+    if os.environ.get('PVRDMA_HOST_DEVICES') == 'no':
+        sys.exit('rdma: with --hide-host-devices pvrdma-sandbox has only '
+                 '"link show" and "dev show"; its --devices adds devices')
     real = shutil.which('rdma', path=sys.argv[1])
     if not real:
         sys.exit('rdma: pvrdma-sandbox has only "link show" and "dev show"; '

@@ -144,12 +144,13 @@ class Switch:
     def port_socket(self, port):
         return os.path.join(self.dir, 'pvrdma', port, 'sock')
 
-    def add_ports(self, ports, *settings):
-        """Makes the bridge and the ports, and waits until they answer."""
+    def add_ports(self, ports: dict[str, list[str]]) -> None:
+        """Makes the bridge and the ports, each with its settings, and waits
+        until they answer."""
         command = ['ovs-vsctl', '--timeout=%d' % START_TIMEOUT_S, 'add-br',
                    BRIDGE, '--', 'set', 'Bridge', BRIDGE,
                    'datapath_type=' + self.datapath]
-        for port in ports:
+        for port, settings in ports.items():
             command += ['--', 'add-port', BRIDGE, port, '--', 'set',
                         'Interface', port, 'type=pvrdma', *settings]
         self.tool(*command)

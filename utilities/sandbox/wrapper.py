@@ -4,6 +4,7 @@
 import os
 import signal
 import subprocess
+import sys
 from pathlib import Path
 from typing import Any, Callable
 
@@ -12,7 +13,10 @@ PASSED_ON = {signal.SIGHUP, signal.SIGINT, signal.SIGQUIT, signal.SIGTERM,
 # The signals that the caller ignores.  No handler is set yet at this import.
 IGNORED = {number for number in PASSED_ON
            if signal.getsignal(number) == signal.SIG_IGN}
-SI_KERNEL = 0x80
+WITNESS = """if True:
+    import os, signal
+    while asked := os.read(0, 1):
+        os.write(1, b'y' if signal.sigtimedwait(asked, 0) else b'n')"""
 
 
 def restore_locale(env: dict[str, str]) -> None:
@@ -32,13 +36,38 @@ def start_guard(pid: int) -> subprocess.Popen[bytes]:
         stderr=subprocess.DEVNULL, start_new_session=True)
 
 
-def is_only_ours(info: signal.struct_siginfo) -> bool:
-    """A terminal's keys reach the command by themselves."""
-    return info.si_code != SI_KERNEL or info.si_signo not in (signal.SIGINT,
-                                                              signal.SIGQUIT)
+class Witness:
+    """A process in our group that keeps its signals pending.  A signal that it
+    has too was sent to the whole group; the kernel does not tell that."""
+
+    def __init__(self) -> None:
+        self.process = subprocess.Popen(
+            [sys.executable, '-ISc', WITNESS], stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, bufsize=0,
+            preexec_fn=lambda: signal.pthread_sigmask(signal.SIG_BLOCK,
+                                                      signal.valid_signals()))
+
+    def take(self, number: int) -> bool:
+        """Linux signals a group's younger members first, so the witness has
+        its copy by now."""
+        assert self.process.stdin and self.process.stdout
+        try:
+            self.process.stdin.write(bytes([number]))
+        except BrokenPipeError:
+            return False
+        return self.process.stdout.read(1) == b'y'
+
+    def was_for_group(self, number: int) -> bool:
+        if not self.take(number):
+            return False
+        # Two signals in a row may have merged in the witness, and not here.
+        while signal.sigtimedwait([number], 0):
+            self.take(number)
+        return True
 
 
-def await_end(pid: int, note_death: Callable[[int, int], Any]) -> int:
+def await_end(pid: int, witness: Witness,
+              note_death: Callable[[int, int], Any]) -> int:
     """Passes signals on until 'pid' has ended, and returns its wait status."""
     while True:
         ended, status = os.waitpid(-1, os.WNOHANG)
@@ -47,10 +76,11 @@ def await_end(pid: int, note_death: Callable[[int, int], Any]) -> int:
         if ended:
             note_death(ended, status)
             continue
-        info = signal.sigwaitinfo({signal.SIGCHLD, *PASSED_ON})
-        if info.si_signo in PASSED_ON and is_only_ours(info):
+        number = signal.sigwait({signal.SIGCHLD, *PASSED_ON})
+        if number in PASSED_ON and not (witness.was_for_group(number)
+                                        and os.getpgid(pid) == os.getpgrp()):
             try:
-                os.kill(pid, info.si_signo)
+                os.kill(pid, number)
             except PermissionError:     # The sender could not do it either.
                 continue
 
@@ -71,10 +101,14 @@ def run(command: list[str], env: dict[str, str], setup: Callable[[], None],
         signal.pthread_sigmask(signal.SIG_SETMASK, mask)
 
     restore_locale(env)
+    witness = Witness()
+    for early in signal.sigpending() & PASSED_ON:
+        witness.take(early)
     child = subprocess.Popen(command, env=env, preexec_fn=prepare,
                              close_fds=False)
     guard = start_guard(child.pid)
-    child.returncode = status = await_end(child.pid, note_death)
-    guard.kill()
-    guard.wait()
+    child.returncode = status = await_end(child.pid, witness, note_death)
+    for helper in guard, witness.process:
+        helper.kill()
+        helper.wait()
     return status

@@ -69,7 +69,7 @@ init_device(struct fe_device *device, const char *dir, unsigned int *numberp)
 
     do {
         snprintf(ibv->name, sizeof ibv->name, "pvrdma%u", (*numberp)++);
-    } while (name_is_taken(ibv->name));
+    } while (!port_list_hides_host() && name_is_taken(ibv->name));
 
     ibv->node_type = IBV_NODE_CA;
     ibv->transport_type = IBV_TRANSPORT_IB;
@@ -167,7 +167,7 @@ ibv_get_device_list(int *n_listp)
         return REAL_CALL(ibv_get_device_list, fe_null(ENOSYS), n_listp);
     }
 
-    real_list = get_real_list(&n_real);
+    real_list = port_list_hides_host() ? NULL : get_real_list(&n_real);
     if (!real_list) {
         n_real = 0;             /* No RDMA in this kernel: ours remain. */
     }

@@ -60,7 +60,7 @@ find_address(const struct ifaddrs *list, const struct device_gid *gid)
 }
 
 /* Finds the interface, in the caller's network, that has GID 'index' of 'attr'
- * as an address.  No interface has the port's MAC, so GID 0 counts as the
+ * as an address.  If no interface has GID 0, that GID counts as the
  * first that has one.  Returns its index and stores its 'name', or returns 0.
  * Preserves errno. */
 unsigned int

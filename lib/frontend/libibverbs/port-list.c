@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "base/container.h"
+#include "base/environment.h"
 
 static int
 is_visible(const struct dirent *entry)
@@ -70,4 +71,11 @@ port_list_get(void)
 
     return (ports && ports[0] ? strdup(ports)
             : list_directory(dir && dir[0] ? dir : CONTAINER_PORTS_DIR));
+}
+
+/* Returns true if a process with ports is not to see the host's devices. */
+bool
+port_list_hides_host(void)
+{
+    return !environment_flag("PVRDMA_HOST_DEVICES", true);
 }

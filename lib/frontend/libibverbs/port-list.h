@@ -14,6 +14,9 @@
  *
  * Place: fe-device.c, once per process. */
 
+#include <stdbool.h>
+
 char *port_list_get(void);
+bool port_list_hides_host(void);
 
 #endif /* port-list.h */

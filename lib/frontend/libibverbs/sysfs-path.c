@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "frontend.h"
+#include "port-list.h"
 
 /* Reading an attribute without a value fails with EINVAL, which no ordinary
  * file does.  This attribute of the kernel never has a value. */
@@ -170,12 +171,14 @@ redirect_in_area(const char *path, const struct area *area, const char *rest,
     const struct fe_device *device = find_device(area, rest);
     char root[SYSFS_PATH_SIZE];
 
-    if (*rest && !device
-        && !(area->shared && !strcmp(rest, area->shared)
-             && access(path, F_OK))) {
+    bool is_shared = area->shared && !strcmp(rest, area->shared);
+    bool is_hosts = *rest && !device && !(is_shared && access(path, F_OK));
+
+    /* A hidden entry is looked up in the tree, which lacks it. */
+    if (is_hosts && (is_shared || !port_list_hides_host())) {
         return HOST;
     }
-    if (*rest && !strcmp(area->dir, SYSFS_DEV)) {
+    if (*rest && !is_hosts && !strcmp(area->dir, SYSFS_DEV)) {
         sysfs_join(buffer, "/dev/null%s", rest + strcspn(rest, "/"));
         return OURS;
     }

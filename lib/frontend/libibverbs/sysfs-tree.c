@@ -20,6 +20,7 @@
 #include "base/clock.h"
 #include "base/complain.h"
 #include "frontend.h"
+#include "port-list.h"
 #include "pvrdma-config.h"
 #include "sysfs-attr.h"
 
@@ -95,7 +96,7 @@ hash_devices(void)
     for (size_t i = 0; (device = fe_device_get(i)); i++) {
         hash = hash_string(hash_string(hash, device->ibv.name), device->dir);
     }
-    return hash;
+    return port_list_hides_host() ? ~hash : hash;
 }
 
 /* Creates the directories between 'root' and the last component of 'path'. */
@@ -360,7 +361,7 @@ sysfs_tree_list_host(const char *root, const char *dir)
         }
     }
 
-    DIR *host_stream = opendir(dir);
+    DIR *host_stream = port_list_hides_host() ? NULL : opendir(dir);
     if (host_stream) {
         for (struct dirent *e = readdir(host_stream); e;
              e = readdir(host_stream)) {

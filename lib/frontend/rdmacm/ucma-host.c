@@ -26,6 +26,7 @@
 
 #include "base/high-fd.h"
 #include "base/tools.h"
+#include "frontend/libibverbs/port-list.h"
 
 /* The kernel's uid of a twin is the number of its id, or that of its group
  * with this bit. */
@@ -203,7 +204,7 @@ ucma_host_open(void)
 {
     struct stat st;
 
-    if (kernel_fd < 0) {
+    if (kernel_fd < 0 && !port_list_hides_host()) {
         int fd = (int) syscall(SYS_openat, AT_FDCWD, UCMA_CDEV_PATH,
                                O_RDWR | O_CLOEXEC | O_NONBLOCK);
 

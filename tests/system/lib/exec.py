@@ -7,7 +7,7 @@ import select
 import signal
 import subprocess
 
-EXEC = ['pvrdma-sandbox', '--exec']
+EXEC = ['pvrdma-sandbox', '--hide-host-devices', '--exec']
 
 
 def test_inheritance():
@@ -47,7 +47,29 @@ def test_signals():
         assert read() == name
     sandbox.kill()
     assert read() == ''
-    subprocess.run(['rm', '-rf', directory], check=False)
+    subprocess.run(['rm', '-rf', directory.removesuffix('/own/run')],
+                   check=False)
+
+
+def test_signals_of_the_group():
+    """A copy that the sandbox passed on would come before the next SIGUSR1."""
+    program = """if True:
+        import os, signal
+        wanted = {signal.SIGINT, signal.SIGUSR1}
+        signal.pthread_sigmask(signal.SIG_BLOCK, wanted)
+        print(flush=True)
+        for _ in range(20):
+            print(signal.sigtimedwait(wanted, 60).si_signo, flush=True)"""
+    with subprocess.Popen(EXEC + ['/usr/bin/python3', '-c', program],
+                          stdout=subprocess.PIPE,
+                          start_new_session=True) as sandbox:
+        sandbox.stdout.readline()
+        for _ in range(10):
+            os.killpg(sandbox.pid, signal.SIGINT)
+            assert int(sandbox.stdout.readline()) == signal.SIGINT
+            sandbox.send_signal(signal.SIGUSR1)
+            assert int(sandbox.stdout.readline()) == signal.SIGUSR1
+    assert not sandbox.returncode
 
 
 def test_finding_the_device():
@@ -80,4 +102,5 @@ def test_finding_the_device():
 
 test_inheritance()
 test_signals()
+test_signals_of_the_group()
 test_finding_the_device()
