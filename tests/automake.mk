@@ -28,6 +28,7 @@ TESTSUITE_AT = \
 	tests/system/lib/develop.at \
 	tests/system/lib/strict.at \
 	tests/system/lib/direct.at \
+	tests/system/lib/event-loops.at \
 	tests/system/lib/last-send.at \
 	tests/system/lib/memory.at \
 	tests/system/lib/limits.at \
@@ -127,6 +128,7 @@ TESTSUITE_HELPERS = \
 	tests/system/lib/agent-cm.py \
 	tests/system/lib/agent-mounts.py \
 	tests/system/lib/agent-ud.py \
+	tests/system/lib/loop-echo.py \
 	tests/system/lib/exec.py \
 	tests/system/lib/rdma-core.py \
 	tests/system/lib/interrupt.py \
@@ -500,6 +502,9 @@ tests_native_peer_SOURCES = \
 	tests/programs/native-peer.c \
 	tests/programs/native-peer.h
 tests_native_peer_LDADD = -libverbs
+
+# Its test builds it, so that only that test needs libevent.
+EXTRA_DIST += tests/programs/loop-echo.c
 
 # A receiver that stops right after a message, and its sender.
 noinst_PROGRAMS += tests/last-send

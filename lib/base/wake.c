@@ -32,26 +32,6 @@ wake_defer(struct wake_list *list)
     deferred = list;
 }
 
-/* Makes the remaining wake-ups of a wake_flush() that another thread has begun
- * on 'list'. */
-void
-wake_help(struct wake_list *list)
-{
-    for (int i = 0; i < WAKE_MAX_DEFERRED && atomic_load(&list->n_due); i++) {
-        struct wake wake = { .n_pending = NULL };
-
-        spin_lock(&list->lock);
-        if (atomic_load(&list->n_due)) {
-            wake = list->wakes[list->n - atomic_load(&list->n_due)];
-            atomic_fetch_sub(&list->n_due, 1);
-        }
-        spin_unlock(&list->lock);
-        if (wake.n_pending) {
-            wake_eventfd(wake);
-        }
-    }
-}
-
 /* Returns the number of wake-ups. */
 unsigned int
 wake_flush(void)
@@ -59,9 +39,8 @@ wake_flush(void)
     struct wake_list *list = deferred;
 
     deferred = NULL;
-    if (list->n) {
-        atomic_store(&list->n_due, list->n);
-        wake_help(list);
+    for (unsigned int i = 0; i < list->n; i++) {
+        wake_eventfd(list->wakes[i]);
     }
     return list->n;
 }

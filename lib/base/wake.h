@@ -10,26 +10,17 @@
  * A woken thread often preempts its waker.  If it then finds the waker's lock
  * taken it yields, and on a busy processor waits for a whole time slice.
  *
- * After that preemption an event loop would see one event, sleep, and be woken
- * for the next.  So the woken thread makes the remaining wake-ups itself.
- *
  * Place: the progress thread defers while it holds a lane.
  *
- * Thread-safety: a list has one owner.  Any thread may call wake_help(). */
+ * Thread-safety: a list has one owner. */
 
 #include <stdatomic.h>
-
-#include "base/spinlock.h"
 
 #define WAKE_MAX_DEFERRED 64
 
 /* All zeros is an empty list. */
 struct wake_list {
-    unsigned int n;             /* Deferred so far; the owner's. */
-    struct spinlock lock;
-    _Atomic unsigned int n_due; /* Wake-ups that wake_flush() has yet to make,
-                                 * the last of 'n'.  Decremented under
-                                 * 'lock'. */
+    unsigned int n;
     struct wake {
         int eventfd;
         _Atomic unsigned int *n_pending;    /* Decremented after the write. */
@@ -39,6 +30,5 @@ struct wake_list {
 void wake_eventfd(struct wake);
 void wake_defer(struct wake_list *);
 unsigned int wake_flush(void);
-void wake_help(struct wake_list *);
 
 #endif /* lib/base/wake.h */

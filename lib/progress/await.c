@@ -37,25 +37,49 @@
 void
 await_init(struct await *await, uint64_t away_ns)
 {
-    await->n = await->n_looks = 0;
+    await->n = await->n_looks = await->n_events = 0;
+    await->is_loop = false;
+    await->has_slept = !away_ns;
     await->away_ns = away_ns;
     await->timeout_ns = -1;
 }
 
-/* Notes that the caller, who had an event 'away_ns' ago, sleeps over 'lane',
- * and whether he is expected to be back at once the next time. */
+/* Notes that the caller waits on 'lane', and whether it is expected back soon
+ * after its next event. */
 static void
-await_note_sleeper(struct lane *lane, uint64_t away_ns)
+await_note_sleeper(const struct await *await, struct lane *lane)
 {
     struct lane_sleep *sleep = &lane->sleep;
     uint32_t n = atomic_load_explicit(&lane->polls, memory_order_relaxed)
                  - atomic_load_explicit(&sleep->polls, memory_order_relaxed);
-    bool soon = away_ns <= (n + UINT64_C(1)) * MAX_AWAY_NS;
+    bool soon = await->away_ns <= (n + UINT64_C(1)) * MAX_AWAY_NS;
 
     atomic_store_explicit(&sleep->sleeper, spread_self(),
                           memory_order_relaxed);
     atomic_store_explicit(&sleep->n_armings, soon ? ARMINGS : 0,
                           memory_order_relaxed);
+    atomic_store_explicit(&sleep->is_loop, await->is_loop,
+                          memory_order_relaxed);
+}
+
+/* Returns false if 'await' has no room for 'lane'. */
+bool
+await_add_lane(struct await *await, struct lane *lane)
+{
+    unsigned int i = 0;
+
+    while (i < await->n && await->lanes[i] != lane) {
+        i++;
+    }
+    if (i < await->n || lane->pace->no_sleepers) {
+        return true;
+    }
+    if (i == AWAIT_MAX_LANES) {
+        return false;
+    }
+    await->fds[i].fd = -1;
+    await->lanes[await->n++] = lane;
+    return true;
 }
 
 /* Adds the lanes of 'cq', which is armed, to what 'await' sleeps over.
@@ -69,17 +93,9 @@ await_add(struct await *await, const struct cq *cq)
     for (uint32_t i = 0; i < n; i++) {
         struct lane *lane = atomic_load_explicit(&lanes->entries[i].lane,
                                                  memory_order_acquire);
-        unsigned int j = 0;
-        while (j < await->n && await->lanes[j] != lane) {
-            j++;
-        }
-        if (j < await->n || lane->pace->no_sleepers) {
-            continue;
-        } else if (await->n == AWAIT_MAX_LANES) {
+        if (!await_add_lane(await, lane)) {
             return false;
         }
-        await->fds[await->n].fd = -1;
-        await->lanes[await->n++] = lane;
     }
     return true;
 }
@@ -186,10 +202,16 @@ has_more(struct lane *lane, unsigned int n)
 /* As lane_visit(), and makes the caller the poller of a lane that had
  * something.  Sets '*kickp' if the background thread has to know. */
 static unsigned int
-await_progress(struct lane *lane, struct cq_poller *poller, bool *kickp)
+await_progress(struct await *await, struct lane *lane,
+               struct cq_poller *poller, bool *kickp)
 {
     unsigned int n = lane_visit(lane, poller);
 
+    await->n_events += poller->got;
+    if (await->is_loop && lane_is_in_set(lane)) {
+        atomic_store_explicit(&lane->sleep.n_events, poller->got,
+                              memory_order_relaxed);
+    }
     if (n || (lane->transport && lane->transport->got)) {
         lane_count_polls(lane, LANE_POLLS_PER_TICK);    /* It is a poller's. */
         /* It may not have heard of what came. */
@@ -230,12 +252,12 @@ await_is_busy(const struct lane *lane)
  * prepares the next sleep.  Returns as prepare(), or 0 if it is better to look
  * again; and whether the background thread has to know, in '*kickp'. */
 static int64_t
-take(struct lane *lane, bool slept, struct pollfd *fd, bool *kickp)
+take(struct await *await, struct lane *lane, struct pollfd *fd, bool *kickp)
 {
-    struct wc unused;
-    struct cq_poller poller = { .wc = &unused, .n = 1 };
-    bool alive = !slept || lane->bell < 0 || await_empty_bell(lane->bell);
-    unsigned int n = await_progress(lane, &poller, kickp);
+    struct cq_poller poller = { .n = await->is_loop ? INT_MAX : 1 };
+    bool alive = !await->has_slept || lane->bell < 0
+                 || await_empty_bell(lane->bell);
+    unsigned int n = await_progress(await, lane, &poller, kickp);
 
     if (poller.got) {
         /* Others who sleep here may have been rung for more than that. */
@@ -251,20 +273,20 @@ take(struct lane *lane, bool slept, struct pollfd *fd, bool *kickp)
 }
 
 /* Takes what has come, until there is an event, and prepares the next sleep.
- * Once: then 'await' is to be made anew, as lanes may have changed.  Before
- * that, await_sleep() or await_end(). */
+ * await_sleep() or await_end() follows. */
 void
 await_serve(struct await *await)
 {
     bool has_asked = false;
 
+    await->timeout_ns = -1;
     for (unsigned int i = 0; i < await->n; i++) {
         struct lane *lane = await->lanes[i];
         if (!await->timeout_ns) {       /* Not now, but as before. */
             if (await->away_ns
                 && atomic_load_explicit(&lane->sleep.n_armings,
                                         memory_order_relaxed)) {
-                await_note_sleeper(lane, await->away_ns);
+                await_note_sleeper(await, lane);
             }
             continue;
         }
@@ -275,15 +297,39 @@ await_serve(struct await *await)
         spin_lock(&lane->lock);
         if (await_get_fd(lane) >= 0) {
             if (await->away_ns) {
-                await_note_sleeper(lane, await->away_ns);
+                await_note_sleeper(await, lane);
             }
-            timeout_ns = take(lane, !await->away_ns, &await->fds[i], &kick);
+            timeout_ns = take(await, lane, &await->fds[i], &kick);
         }
         await_unlock(lane, kick);
         if ((uint64_t) timeout_ns < (uint64_t) await->timeout_ns) {
             await->timeout_ns = timeout_ns;     /* -1 is the longest. */
         }
     }
+}
+
+/* As await_look(), for one 'lane', which is held. */
+static bool
+look_at_lane(struct await *await, struct lane *lane, bool *kickp)
+{
+    struct cq_poller poller = { .n = INT_MAX };
+
+    if (await->is_loop) {
+        lane_push(lane);        /* The replies of the last round. */
+    }
+    if (await_get_fd(lane) < 0 || has_sleeper(lane)) {
+        return false;
+    }
+
+    /* A loop with other work may never come to await_serve(). */
+    bool may_spin = !await_is_busy(lane);
+    if (may_spin || await->is_loop) {
+        if (await->n_looks == 1) {
+            await_note_sleeper(await, lane);
+        }
+        await_progress(await, lane, &poller, kickp);
+    }
+    return may_spin;
 }
 
 /* Takes what has come, and prepares no sleep.  Returns false if spinning on
@@ -294,9 +340,8 @@ await_look(struct await *await)
     bool is_due = !(await->n_looks++ % LANE_LOOK_EVERY);
     bool may_spin = true, has_asked = false;
 
-    for (unsigned int i = 0; i < await->n && may_spin; i++) {
+    for (unsigned int i = 0; i < await->n; i++) {
         struct lane *lane = await->lanes[i];
-        struct cq_poller poller = { .n = INT_MAX };
         bool kick = false;
 
         if (!(lane_needs_visit(lane, &has_asked) || is_due)
@@ -304,15 +349,11 @@ await_look(struct await *await)
             lane_pause(lane);
             continue;
         }
-        may_spin = await_get_fd(lane) >= 0 && !has_sleeper(lane)
-                   && !await_is_busy(lane);
-        if (may_spin) {
-            if (await->n_looks == 1) {
-                await_note_sleeper(lane, await->away_ns);
-            }
-            await_progress(lane, &poller, &kick);
-        }
+        may_spin &= look_at_lane(await, lane, &kick);
         await_unlock(lane, kick);
+    }
+    if (await->is_loop) {
+        await->away_ns = 0;
     }
     return may_spin;
 }
@@ -355,17 +396,63 @@ await_sleep(struct await *await, int fd, uint64_t max_ns)
     return n < 0 ? errno == EINTR : !last->revents;
 }
 
-/* As await_end(), for a caller that stops serving: the background thread takes
- * the lanes over now, not at its next tick. */
+/* The caller stops serving 'lane'.  The progress thread takes it over now, and
+ * not at its next check. */
+void
+await_leave_lane(struct lane *lane)
+{
+    if (lane_is_of_loop(lane)) {
+        atomic_store_explicit(&lane->sleep.n_armings, 0, memory_order_relaxed);
+    }
+    if (lane_hand_over(lane, HAND_OVER_SILENCE)) {
+        device_kick(lane->device);
+    }
+}
+
+/* As await_end(), for a caller that stops serving. */
 void
 await_leave(struct await *await)
 {
     await_end(await);
     for (unsigned int i = 0; i < await->n; i++) {
-        struct lane *lane = await->lanes[i];
+        await_leave_lane(await->lanes[i]);
+    }
+}
 
-        if (lane_hand_over(lane, HAND_OVER_SILENCE)) {
-            device_kick(lane->device);
+/* The caller's loop goes on to handle 'n_ready' descriptors.  Those beyond the
+ * visits' events may have older events of the same lanes. */
+void
+await_begin_round(struct await *await, unsigned int n_ready)
+{
+    unsigned int n_older = n_ready > await->n_events
+                           ? n_ready - await->n_events : 0;
+
+    for (unsigned int i = 0; i < await->n; i++) {
+        struct lane_sleep *sleep = &await->lanes[i]->sleep;
+
+        if (lane_is_of_loop(await->lanes[i])) {
+            lane_count_polls(await->lanes[i], n_older);
+            sleep->n_armings += await->n_events + n_older;
+            if (sleep->n_events > 1) {
+                sleep->n_events += n_older;
+                sleep->has_gathered = true;
+            }
+        }
+    }
+}
+
+/* The caller's loop has taken an event that may be from 'lane'.  With
+ * 'must_send', the replies so far do not wait for that event's handler. */
+void
+await_note_event(struct lane *lane, bool must_send)
+{
+    _Atomic uint32_t *n_events = &lane->sleep.n_events;
+    uint32_t n = atomic_load_explicit(n_events, memory_order_relaxed);
+
+    if (n) {
+        atomic_store_explicit(n_events, n - 1, memory_order_relaxed);
+        if (must_send && spin_trylock(&lane->lock)) {
+            lane_unlock(lane);
         }
     }
 }

@@ -7,24 +7,26 @@
 /* Waiting for a completion in the thread that wants it.
  * =====================================================
  *
- * Who sleeps until a CQ has a completion would be woken by the background
- * thread, which the socket or the doorbell woke: two switches for one message,
- * and what that thread does on the way.  So he sleeps over the lanes of his
- * CQs himself, takes what comes on them, and goes on sleeping until an event
- * came of it.  He is a poller whose looks are rare (lane_count_polls()), and
- * the background thread treats him as one: it leaves the lane to him, but
- * looks whether he still comes.  So nothing depends on him: he may be
- * cancelled, or do something else for a while.
+ * A message that passes the progress thread costs two context switches.  So a
+ * thread that waits for an event sleeps on the lanes of its CQs, and takes
+ * their messages until one gives an event.  The progress thread treats it as a
+ * poller: it leaves the lanes alone, but checks that visits go on.  Nothing
+ * therefore depends on the waiting thread, which may be cancelled or stay
+ * away.
  *
- * Lanes of which only the background thread knows when there is something are
- * left to it: those by a device, those of a process with itself, and those of
- * a channel that has several lanes over shared memory and one doorbell.
+ * Three kinds of lane stay with the progress thread, which alone hears of
+ * their messages: those of an adapter, those of a process with itself, and
+ * those that share a doorbell.
  *
- * Place: between a front end's blocking call and lane_progress().
+ * A blocking call wants one event.  An event loop wants all that are there,
+ * and its replies to those of one stream are sent together.
  *
+ * Place: between a front end's waiting call and lane_visit().
+ *
+ *     await_init(&await, away_ns);
+ *     for each armed CQ:  await_add(&await, cq)
+ *     while (no event && the waiter spins && await_look(&await))
  *     do {
- *         await_init(&await, away_ns);
- *         for each armed CQ:  await_add(&await, cq)
  *         await_serve(&await);         // May call the CQs' event operation.
  *     } while (no event && await_sleep(&await, fd, max_ns));
  *
@@ -42,21 +44,34 @@ struct lane;
 
 #define AWAIT_MAX_LANES 8
 
+/* How long a waiting thread serves.  This exceeds the scheduler's tick, so
+ * that a sleep need not reprogram the timer. */
+#define AWAIT_SERVE_NS (5 * CLOCK_NS_PER_MS)
+
 struct await {
     struct lane *lanes[AWAIT_MAX_LANES];
     unsigned int n;
     unsigned int n_looks;       /* Calls of await_look(). */
-    uint64_t away_ns;           /* Since he was woken last. */
+    unsigned int n_events;      /* That the visits have given. */
+    bool is_loop;               /* Set after await_init(). */
+    bool has_slept;             /* So doorbells may have rung. */
+    uint64_t away_ns;           /* Spent on the last event; 0: noted. */
     int64_t timeout_ns;         /* For the next sleep; -1: none. */
     struct pollfd fds[AWAIT_MAX_LANES + 1];     /* The last is not ours. */
 };
 
 void await_init(struct await *, uint64_t away_ns);
 bool await_add(struct await *, const struct cq *);
+bool await_add_lane(struct await *, struct lane *);
 bool await_look(struct await *);
 void await_serve(struct await *);
 void await_end(struct await *);
 bool await_sleep(struct await *, int fd, uint64_t max_ns);
 void await_leave(struct await *);
+void await_leave_lane(struct lane *);
+
+/* For event loops. */
+void await_begin_round(struct await *, unsigned int n_ready);
+void await_note_event(struct lane *, bool must_send);
 
 #endif /* lib/progress/await.h */

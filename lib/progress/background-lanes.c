@@ -12,15 +12,12 @@
 
 #include "base/clock.h"
 #include "base/wake.h"
+#include "progress/await.h"
 #include "progress/progress.h"
 #include "rc/requester.h"
 #include "transport/transport-provider.h"
-#include "verbs/cork.h"
 #include "verbs/device-private.h"
 #include "verbs/qp.h"
-
-/* Events whose replies are worth a nap, where a yield would be slow. */
-#define CROWDED_BATCH 8
 
 #define SERVE_NS (1 * CLOCK_NS_PER_MS)
 
@@ -121,25 +118,7 @@ struct round {
     bool has_woken;             /* The program has got an event. */
     bool more;                  /* A lane has work left. */
     bool has_asked;             /* See lane_needs_visit(). */
-    bool is_crowded;            /* As waiter_is_crowded(). */
-    struct lane_set *corked;    /* Those that gave several events. */
 };
-
-/* Corks 'lane', which is held, if its visit has given a batch of events. */
-static void
-gather_replies(struct lane *lane, struct round *round)
-{
-    unsigned int n = lane->device->wakes.n;
-    bool is_batch = n >= (round->is_crowded ? CROWDED_BATCH : 2);
-
-    if (is_batch) {
-        cork_lane(lane, round->corked);
-    }
-    if (is_batch || (n && round->is_crowded)) {
-        atomic_store_explicit(&lane->has_batches, is_batch,
-                              memory_order_relaxed);
-    }
-}
 
 /* Serves one lane if that is for us to do. */
 static void
@@ -173,7 +152,6 @@ serve_lane(struct lane_watch *w, struct round *round)
             round->due = true;
             round->nap = round->nap || (!work && t->ops->may_nap(t));
         }
-        gather_replies(lane, round);
         spin_unlock(&lane->lock);
     }
     round->has_woken |= end_visit(lane) != 0;
@@ -181,28 +159,15 @@ serve_lane(struct lane_watch *w, struct round *round)
     round->work = round->work || work;
 }
 
-/* A poster that meets this thread on a lane needs no other lane: spread.h. */
-static void
-uncork(struct device *device, struct lane_set *corked)
-{
-    atomic_store_explicit(&device->controlling, true, memory_order_relaxed);
-    cork_release(corked);
-    atomic_store_explicit(&device->controlling, false, memory_order_relaxed);
-}
-
-/* Visits the 'watched' lanes but the first, the limbo.  If that wakes the
- * program, lets the program run, and then sends its replies to each peer in
- * one packet.  Returns false if the thread is to sleep. */
+/* Visits the 'watched' lanes but the first, the limbo.  Returns false if the
+ * thread is to sleep. */
 static bool
 run_round(struct device *device, struct watched_lanes *watched,
           uint64_t now_ns)
 {
     struct waiter *waiter = &watched->waiter;
-    bool is_crowded = waiter_is_crowded(waiter, now_ns);
-    struct lane_set corked;
-    struct round round = { .corked = &corked, .is_crowded = is_crowded };
+    struct round round = { .work = false };
 
-    corked.n = 0;
     for (size_t i = 1; i < watched->n; i++) {
         serve_lane(&watched->lanes[i], &round);
     }
@@ -216,15 +181,8 @@ run_round(struct device *device, struct watched_lanes *watched,
     }
     waiter_note_work(waiter);
     stream_set_wake(&device->streams);
-    if (round.has_woken) {
-        if (!is_crowded) {
-            waiter_yield(waiter);
-        } else if (corked.n) {
-            spin_nap();
-        } else {
-            return round.more || round.due;
-        }
-        uncork(device, &corked);
+    if (round.has_woken && waiter_is_crowded(waiter, now_ns)) {
+        return round.more || round.due; /* The program needs the processor. */
     }
     return round.ours;
 }
@@ -334,6 +292,18 @@ polled_timeout_ms(const struct lane_watch *w, uint64_t now)
            : ms < most ? ms : most;
 }
 
+/* Returns how long the program may take for its next visits.  A sleeper hands
+ * its lane over itself, unless it is cancelled. */
+static uint64_t
+grace_ns(const struct lane_watch *w)
+{
+    enum server server = lane_server(w->lane);
+    int ms = server == SERVER_POLLER ? polled_timeout_ms(w, w->judged_ns)
+                                     : BACKGROUND_TICK_MS;
+
+    return server == SERVER_SLEEPER ? AWAIT_SERVE_NS : ms * CLOCK_NS_PER_MS;
+}
+
 /* Finds out whether pollers have 'lane': see "The progress thread" in
  * Documentation/topics/progress.rst.  What they do in an interval says so; we
  * may have been woken just now, and again, and they had no time since.
@@ -347,16 +317,16 @@ judge_pollers(struct lane_watch *w, uint64_t now)
     /* A thread that moves large messages visits rarely, but holds the lock. */
     bool is_polled = n >= LANE_POLLS_PER_TICK
                      || (n && spin_is_taken(&lane->lock));
-    int interval_ms = lane_is_polled(lane) ? polled_timeout_ms(w, w->judged_ns)
-                                           : BACKGROUND_TICK_MS;
-    bool is_due = now - w->judged_ns >= interval_ms * CLOCK_NS_PER_MS;
+    bool is_due = now - w->judged_ns >= grace_ns(w);
     enum server_event check = is_polled ? SERVER_CHECK_POLLED
                               : is_due ? SERVER_CHECK_IDLE
                               : SERVER_CHECK_EARLY;
     enum server before = lane_change_server(lane, check);
 
     w->seen_polls = polls;
-    if (!server_is_program(before)) {
+    /* Gathered replies must not wait long for a handler that is slow. */
+    if (atomic_exchange(&lane->sleep.has_gathered, false)
+        || !server_is_program(before)) {
         w->left_ns = now;
     }
     if (check != SERVER_CHECK_EARLY || server_is_recalled(before)) {

@@ -140,6 +140,17 @@ try_ring(struct lane *lane)
            && take_ring(lane);
 }
 
+/* Returns true if a poll of 'cq' leaves 'lane' to the caller's next wait.  An
+ * event loop polls until the CQ is empty, and then sleeps.  A visit would cost
+ * a system call, and break up the batch of its replies. */
+static bool
+is_for_events(const struct cq *cq, const struct lane *lane)
+{
+    return PV_UNLIKELY(lane_is_in_set(lane))
+           && atomic_load_explicit(&cq->was_armed, memory_order_relaxed)
+           && lane_is_of_loop(lane);
+}
+
 /* Somebody polls 'cq' and finds more in its ring than he takes: he comes to
  * its lanes when that is empty.  The background thread would only fill it
  * again, and keep him from posting, so this counts as some visits, and the
@@ -155,7 +166,7 @@ look_after_lanes(struct cq *cq)
         struct lane *lane = atomic_load_explicit(&lanes->entries[i].lane,
                                                  memory_order_acquire);
         uint32_t polls = lane_count_polls(lane, VISITS);
-        if (polls % LANE_LOOK_EVERY < VISITS) {
+        if (polls % LANE_LOOK_EVERY < VISITS && !is_for_events(cq, lane)) {
             struct cq_poller poller = { .n = INT_MAX, .is_behind = true };
 
             lane_needs_visit(lane, &has_asked);
@@ -266,18 +277,6 @@ static bool
 should_ask(const struct device *device)
 {
     return self.device != device || clock_now_ns() >= self.ask_ns;
-}
-
-/* Returns true if a poll of 'cq' leaves 'lane' to the progress thread.  An
- * event loop polls until the CQ is empty, and then sleeps.  A visit would cost
- * a system call, and break up the batch of its replies. */
-static bool
-is_for_events(const struct cq *cq, const struct lane *lane)
-{
-    return PV_UNLIKELY(lane_is_in_set(lane))
-           && atomic_load_explicit(&lane->has_batches, memory_order_relaxed)
-           && atomic_load_explicit(&cq->was_armed, memory_order_relaxed)
-           && !lane_is_polled(lane);
 }
 
 /* Serves the lanes of 'cq' until 'n' completions of it are in 'wc'.  Returns

@@ -3,8 +3,6 @@
  */
 #include "progress/progress.h"
 
-#include <sched.h>
-
 #include "base/clock.h"
 #include "verbs/device-private.h"
 #include "verbs/lane.h"
@@ -20,9 +18,6 @@
 #define STAY_NS (1 * CLOCK_NS_PER_MS)
 #define PAUSE_NS (200 * CLOCK_NS_PER_US)
 #define VAIN_NS (20 * CLOCK_NS_PER_MS)
-
-/* Looks in vain after which he lets others run: the peer, perhaps. */
-#define YIELD_EVERY 16
 
 /* Entries of a lane's map up to which it is looked at whether all of its QPs
  * are idle. */
@@ -114,12 +109,13 @@ look(struct lane *lane, bool *leftp)
 static bool
 stay(struct lane *lane, bool *leftp)
 {
+    static __thread struct waiter waiter = { .is_poller = true };
     uint64_t start_ns = clock_now_ns();
     uint64_t now_ns = start_ns, came_ns = start_ns;
     enum look found = LOOK_TAKEN;
 
-    for (unsigned int i = 1; now_ns - start_ns < STAY_NS
-                             && now_ns - came_ns < PAUSE_NS; i++) {
+    waiter_stop(&waiter);
+    while (now_ns - start_ns < STAY_NS && now_ns - came_ns < PAUSE_NS) {
         found = look(lane, leftp);
         now_ns = clock_now_ns();
         if (found == LOOK_DONE || found == LOOK_NOTHING) {
@@ -127,8 +123,10 @@ stay(struct lane *lane, bool *leftp)
         } else if (found != LOOK_COMING) {
             came_ns = now_ns;
         }
-        if (found != LOOK_CAME && !(i % YIELD_EVERY)) {
-            sched_yield();
+        if (found == LOOK_CAME) {
+            waiter_stop(&waiter);
+        } else if (!waiter_spin(&waiter)) {
+            break;
         }
     }
     if (found != LOOK_TAKEN) {

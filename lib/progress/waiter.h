@@ -24,8 +24,8 @@
  * nothing, a thread that may block spins half as often.  After a sleep that
  * times out, a poller spins twice as long.
  *
- * Place: ibv_poll_cq(), ibv_get_cq_event() and the progress thread.  Each
- * sleeps in its own way.
+ * Place: ibv_poll_cq(), ibv_get_cq_event(), event loops and the progress
+ * thread.  Each sleeps in its own way.
  *
  * Thread-safety: a waiter belongs to one thread. */
 

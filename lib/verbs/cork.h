@@ -11,8 +11,7 @@
  * keeps that, whichever thread posts, until the cork is released or the lane
  * is served.
  *
- * Place: a VM's poller corks the lanes on which a round finds doorbells.  The
- * progress thread corks a lane while the program answers several events.
+ * Place: a VM's poller corks the lanes on which a round finds doorbells.
  *
  * Thread-safety: a set is one thread's, and a lane's 'corked' is guarded by
  * its lock.  Lanes live as long as their device. */

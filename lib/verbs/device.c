@@ -62,14 +62,6 @@ device_kick(struct device *device)
     }
 }
 
-/* The caller has just got a completion event.  Announces those that came with
- * it, in case it has preempted the progress thread (base/wake.h). */
-void
-device_announce_events(struct device *device)
-{
-    wake_help(&device->wakes);
-}
-
 /* Lets the background thread know, with 'ptr', when 'fd' is readable. */
 void
 device_watch(struct device *device, int fd, void *ptr)

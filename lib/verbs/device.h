@@ -147,7 +147,6 @@ int device_open(const char *port_dir, const struct device_ops *, void *aux,
                 struct device **);
 void device_close(struct device *);
 void device_free_late(struct device *, void *, const void *handle);
-void device_announce_events(struct device *);
 void device_quiesce(struct device *);
 void device_limit_intake(struct device *, uint64_t rate);
 

@@ -174,6 +174,10 @@ struct lane_sleep {
     _Atomic spread_user sleeper;
     _Atomic uint32_t n_armings;
     _Atomic uint32_t polls;     /* The lane's 'polls' after his last look. */
+    _Atomic bool is_loop;       /* That thread is an event loop... */
+    _Atomic uint32_t n_events;  /* ...and has yet to take so many events. */
+    _Atomic bool has_gathered;  /* The loop has had several at once since the
+                                 * progress thread's last check. */
 
     /* Guarded by the lane's lock. */
     uint32_t heard;             /* The lane's 'n_heard' then. */
@@ -292,8 +296,6 @@ struct lane {
     _Atomic uint32_t polls;     /* Visits by pollers. */
     _Atomic bool patience;      /* A pause is to be made before the next. */
     _Atomic uint8_t server;     /* enum server. */
-    _Atomic bool has_batches;   /* The progress thread corks it for an event
-                                 * loop. */
 
     /* The progress thread's notes on the doorbell. */
     bool rung;                  /* Someone asks us to serve it. */
@@ -527,6 +529,18 @@ static inline bool
 lane_is_polled(const struct lane *lane)
 {
     return server_is_program(lane_server(lane));
+}
+
+/* Returns true if the caller is an event loop that will soon visit 'lane'. */
+static inline bool
+lane_is_of_loop(const struct lane *lane)
+{
+    const struct lane_sleep *sleep = &lane->sleep;
+
+    return atomic_load_explicit(&sleep->is_loop, memory_order_relaxed)
+           && atomic_load_explicit(&sleep->n_armings, memory_order_relaxed)
+           && atomic_load_explicit(&sleep->sleeper, memory_order_relaxed)
+              == spread_self();
 }
 
 /* Returns the server of 'lane' before 'event'.  Needs no lock. */

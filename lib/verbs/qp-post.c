@@ -37,6 +37,14 @@ qp_lock_slow(struct qp *qp) PV_NO_ANALYSIS
     atomic_fetch_sub(&qp->n_callers, 1);
 }
 
+/* Returns true if the caller is about to answer further events of 'lane'. */
+static inline bool
+has_more_replies(const struct lane *lane)
+{
+    return atomic_load_explicit(&lane->sleep.n_events, memory_order_relaxed)
+           && lane_is_of_loop(lane);
+}
+
 /* May what is sent on 'lane' wait for more of it, until its poller looks?  If
  * the peer has something to do meanwhile: 'n_under_way' requests.  Should
  * nobody poll any more, the background thread sends it.  Little less waits
@@ -46,8 +54,9 @@ may_gather(const struct lane *lane, uint32_t n_under_way)
 {
     return lane->transport && lane->transport->unsent
            && lane->transport->unsent < (turns_alone(lane) - 1) * TURN_BYTES
-           && n_under_way >= GATHER_AFTER
-           && server_has_visitors(lane_server(lane))
+           && ((n_under_way >= GATHER_AFTER
+                && server_has_visitors(lane_server(lane)))
+               || has_more_replies(lane))
            && lane_server(lane) != SERVER_SLEEPER;
 }
 

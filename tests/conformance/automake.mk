@@ -236,6 +236,12 @@ TESTS += tests/conformance/test-await
 tests_conformance_test_await_LDADD = $(HCA_ENDS_LDADD) -lcunit
 tests_conformance_test_await_SOURCES = tests/conformance/progress/test-await.c
 
+check_PROGRAMS += tests/conformance/test-event-loop
+TESTS += tests/conformance/test-event-loop
+tests_conformance_test_event_loop_LDADD = $(HCA_ENDS_LDADD) -lcunit
+tests_conformance_test_event_loop_SOURCES = \
+	tests/conformance/progress/test-event-loop.c
+
 # Destroying what other threads use.
 check_PROGRAMS += tests/conformance/test-destroy
 TESTS += tests/conformance/test-destroy

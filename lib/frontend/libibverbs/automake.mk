@@ -7,6 +7,7 @@ noinst_LTLIBRARIES += libpvrdma-frontend.la
 libpvrdma_frontend_la_CPPFLAGS = $(FE_CPPFLAGS)
 libpvrdma_frontend_la_CFLAGS = $(AM_CFLAGS) -fvisibility=hidden
 libpvrdma_frontend_la_SOURCES = \
+	lib/frontend/libc/fe-poll.c \
 	lib/frontend/libc/fe-sysfs.c \
 	lib/frontend/libibverbs/evqueue.c \
 	lib/frontend/libibverbs/evqueue.h \
@@ -30,6 +31,7 @@ libpvrdma_frontend_la_SOURCES = \
 	lib/frontend/libibverbs/fe-qp.c \
 	lib/frontend/libibverbs/fe-query.c \
 	lib/frontend/libibverbs/fe-session.c \
+	lib/frontend/libibverbs/fe-signals.h \
 	lib/frontend/libibverbs/fe-srq.c \
 	lib/frontend/libibverbs/fe-tested.c \
 	lib/frontend/libibverbs/fe-tested.h \
@@ -38,6 +40,8 @@ libpvrdma_frontend_la_SOURCES = \
 	lib/frontend/libibverbs/frontend.h \
 	lib/frontend/libibverbs/gid-table.c \
 	lib/frontend/libibverbs/gid-table.h \
+	lib/frontend/libibverbs/loop.c \
+	lib/frontend/libibverbs/loop.h \
 	lib/frontend/libibverbs/next.c \
 	lib/frontend/libibverbs/next.h \
 	lib/frontend/libibverbs/port-list.c \
@@ -50,6 +54,8 @@ libpvrdma_frontend_la_SOURCES = \
 	lib/frontend/libibverbs/sysfs-path.h \
 	lib/frontend/libibverbs/sysfs-tree.c \
 	lib/frontend/libibverbs/sysfs-tree.h \
+	lib/frontend/libibverbs/watched-fds.c \
+	lib/frontend/libibverbs/watched-fds.h \
 	lib/frontend/rdmacm/ucma-addr.c \
 	lib/frontend/rdmacm/ucma-attr.c \
 	lib/frontend/rdmacm/ucma-cmd.c \

@@ -9,9 +9,12 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "fe-signals.h"
 #include "frontend/testing/inject.h"
+#include "loop.h"
 #include "real.h"
 #include "verbs/refusal.h"
+#include "watched-fds.h"
 
 FE_EXPORT struct ibv_comp_channel *
 ibv_create_comp_channel(struct ibv_context *context)
@@ -42,6 +45,7 @@ ibv_create_comp_channel(struct ibv_context *context)
     channel->device = fe_context(context)->core;
     channel->ibv.context = context;
     channel->ibv.fd = channel->queue.fd;
+    watched_fds_add_channel(channel->ibv.fd);
     return &channel->ibv;
 }
 
@@ -173,9 +177,12 @@ ibv_get_cq_event(struct ibv_comp_channel *ibv, struct ibv_cq **cqp,
     cq->n_pending--;
     cq->n_reported++;
     evqueue_release(&channel->queue, node, cq->n_pending != 0);
-    atomic_store_explicit(&channel->event_ns, clock_now_ns(),
-                          memory_order_relaxed);
-    device_announce_events(cq->core->device);
+
+    uint64_t now_ns = clock_now_ns();
+    atomic_store_explicit(&channel->event_ns, now_ns, memory_order_relaxed);
+    if (!signals.blocked && watched_fds_has(ibv->fd)) {
+        loop_note_event(cq->core, now_ns);
+    }
     fe_signals_unblock(&signals);
     return 0;
 }

@@ -16,6 +16,7 @@
 #include "frontend/testing/board.h"
 #include "frontend/testing/checks.h"
 #include "frontend/testing/inject.h"
+#include "loop.h"
 #include "real.h"
 
 /* Puts the object whose 'node' it is on 'context''s list. */
@@ -234,6 +235,7 @@ ibv_close_device(struct ibv_context *context)
             continue;
         }
     }
+    loop_forget_all();
     fe_session_close(FE_CONTAINER(context->device, struct fe_device, ibv), fc);
     pthread_mutex_destroy(&context->mutex);
     pthread_mutex_destroy(&fc->objects_lock);

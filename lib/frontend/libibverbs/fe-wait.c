@@ -5,7 +5,7 @@
 /* Waiting for a completion event, with the semantics of read() on the
  * channel's descriptor.
  *
- * A wait has two phases.  For the first SERVE_NS the thread takes the messages
+ * A wait has two phases.  For AWAIT_SERVE_NS the thread takes the messages
  * of its CQs' lanes itself (progress/await.h), which saves a thread switch: it
  * spins briefly, and then sleeps in ppoll().  After that it calls read().
  *
@@ -19,16 +19,14 @@
 #include <poll.h>
 #include <signal.h>
 
+#include "fe-signals.h"
+#include "loop.h"
 #include "progress/await.h"
 #include "progress/waiter.h"
 
 /* CQs of a channel that are looked at, for each wait: completions wait
  * meanwhile. */
 #define MAX_CQS 64
-
-/* Length of the first phase, and so the longest delay of a signal.  It exceeds
- * the scheduler's tick, so that a sleep need not reprogram the timer. */
-#define SERVE_NS (5 * CLOCK_NS_PER_MS)
 
 static bool
 fd_blocks(int fd)
@@ -54,33 +52,6 @@ may_await(struct fe_channel *channel, uint64_t away_ns, struct await *await)
     }
     evqueue_unlock(&channel->queue);
     return can && await->n;
-}
-
-/* Blocks all signals but those of faults, for which the kernel would end the
- * process. */
-static void
-block_signals(struct fe_signals *signals)
-{
-    static const int faults[] = { SIGBUS, SIGFPE, SIGILL, SIGSEGV, SIGSYS,
-                                  SIGTRAP };
-    sigset_t set;
-
-    sigfillset(&set);
-    for (size_t i = 0; i < sizeof faults / sizeof faults[0]; i++) {
-        sigdelset(&set, faults[i]);
-    }
-    pthread_sigmask(SIG_BLOCK, &set, &signals->before);
-    signals->blocked = true;
-}
-
-/* Ends what fe_wait() may have begun. */
-void
-fe_signals_unblock(struct fe_signals *signals)
-{
-    if (signals->blocked) {
-        pthread_sigmask(SIG_SETMASK, &signals->before, NULL);
-        signals->blocked = false;
-    }
 }
 
 /* Returns true if delivering signal 'number' now would make read() fail. */
@@ -174,7 +145,7 @@ fe_wait(struct fe_channel *channel, struct list **nodep,
     uint64_t event_ns = atomic_load_explicit(&channel->event_ns,
                                              memory_order_relaxed);
     uint64_t now_ns = clock_now_ns();
-    uint64_t end_ns = now_ns + SERVE_NS;
+    uint64_t end_ns = now_ns + AWAIT_SERVE_NS;
     struct await await;
 
     pthread_testcancel();
@@ -182,7 +153,8 @@ fe_wait(struct fe_channel *channel, struct list **nodep,
         || !fd_blocks(queue->fd)) {
         return evqueue_wait(queue, nodep);
     }
-    block_signals(signals);
+    loop_forget();
+    fe_signals_block(signals);
     if (spin(queue, &await, nodep)) {
         return 0;
     }

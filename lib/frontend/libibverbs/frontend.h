@@ -452,13 +452,8 @@ void fe_channel_remove(struct fe_cq *);
 void fe_channel_forget(struct fe_cq *);
 
 /* fe-wait.c */
-/* What a thread that waits has blocked, for who calls fe_wait(). */
-struct fe_signals {
-    bool blocked;
-    sigset_t before;            /* What was blocked before. */
-};
+struct fe_signals;
 int fe_wait(struct fe_channel *, struct list **nodep, struct fe_signals *);
-void fe_signals_unblock(struct fe_signals *);
 
 /* fe-explain.c */
 int fe_explain(const struct ibv_context *, int error, const char *format, ...)

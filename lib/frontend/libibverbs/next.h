@@ -20,6 +20,10 @@
     NEXT_FUNCTION(canonicalize_file_name) \
     NEXT_FUNCTION(chdir) \
     NEXT_FUNCTION(close) \
+    NEXT_FUNCTION(epoll_ctl) \
+    NEXT_FUNCTION(epoll_pwait) \
+    NEXT_FUNCTION(epoll_pwait2) \
+    NEXT_FUNCTION(epoll_wait) \
     NEXT_FUNCTION(euidaccess) \
     NEXT_FUNCTION(faccessat) \
     NEXT_FUNCTION(fopen) \
@@ -46,6 +50,10 @@
     NEXT_FUNCTION(openat) \
     NEXT_FUNCTION(opendir) \
     NEXT_FUNCTION(pkey_mprotect) \
+    NEXT_FUNCTION(poll) \
+    NEXT_FUNCTION(__poll_chk) \
+    NEXT_FUNCTION(ppoll) \
+    NEXT_FUNCTION(__ppoll_chk) \
     NEXT_FUNCTION(readlink) \
     NEXT_FUNCTION(readlinkat) \
     NEXT_FUNCTION(realpath) \
