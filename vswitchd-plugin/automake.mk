@@ -486,11 +486,5 @@ vswitchd_plugin_ovs_vswitchd_LDADD = \
 
 include tests/unit/agent.mk
 
-# How many paths an agent decides in a second.
-noinst_PROGRAMS += tests/bench/decide
-tests_bench_decide_CPPFLAGS = $(AGENT_CPPFLAGS)
-tests_bench_decide_SOURCES = tests/bench/decide.c
-tests_bench_decide_LDADD = libpvrdma-agent.la \
-	$(OVS_LIBOPENVSWITCH) $(OVS_SSL_LIBS) $(OVS_LIBS_EXTRA)
 EXTRA_DIST += tests/bench/rate tests/bench/scale tests/bench/slices \
 	tests/bench/scale_agents.py

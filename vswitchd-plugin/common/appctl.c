@@ -49,12 +49,42 @@ run_command(struct unixctl_conn *conn, int argc, const char *argv[],
     free((void *) args);
 }
 
-/* Registers a command, with the arguments of unixctl_command_register(). */
+const struct appctl_usage appctl_usages[] = {
+    { "pvrdma/show", "[port] [--format=json]" },
+    { "pvrdma/qps", "[port] [--format=json]" },
+    { "pvrdma/channels", "[port] [--format=json]" },
+    { "pvrdma/ids", "[port] [--format=json]" },
+    { "pvrdma/find-qp", "number [--format=json]" },
+    { "pvrdma/forget-policy", "" },
+    { "pvrdma/health", "" },
+    { "pvrdma/history", "[--format=json]" },
+    { "pvrdma/metrics", "" },
+    { "pvrdma/retry-streams", "" },
+    { "pvrdma/top", "[port] [--interval=ms] [--format=json]" },
+    { "pvrdma/trace", "src-port dst [--qp-type=RC|UC|UD] [--format=json]" },
+    { NULL, NULL },
+};
+
+/* 'name' is one of 'appctl_usages'. */
+const char *
+appctl_get_usage(const char *name)
+{
+    for (const struct appctl_usage *c = appctl_usages; c->name; c++) {
+        if (!strcmp(c->name, name)) {
+            return c->usage;
+        }
+    }
+    OVS_NOT_REACHED();
+}
+
+/* Registers a command, with the arguments of unixctl_command_register().
+ * 'usage' is NULL for one of 'appctl_usages'. */
 void
 appctl_register(const char *name, const char *usage, int min_args,
                 int max_args, unixctl_cb_func *run, void *aux)
 {
-    if (usage && strstr(usage, JSON_OPTION)) {
+    usage = usage ? usage : appctl_get_usage(name);
+    if (strstr(usage, JSON_OPTION)) {
         struct appctl_command *command = xmalloc(sizeof *command);
 
         *command = (struct appctl_command) { .run = run, .aux = aux };

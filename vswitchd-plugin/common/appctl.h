@@ -26,6 +26,13 @@
 
 #include "unixctl.h"
 
+/* The agent's commands for operators, which the switch forwards. */
+extern const struct appctl_usage {
+    const char *name;           /* NULL ends the array. */
+    const char *usage;
+} appctl_usages[];
+
+const char *appctl_get_usage(const char *name);
 void appctl_register(const char *name, const char *usage, int min_args,
                      int max_args, unixctl_cb_func *, void *aux);
 void appctl_reply(struct unixctl_conn *, const char *text);

@@ -39,26 +39,8 @@ start_forward(struct unixctl_conn *conn, int argc, const char *argv[],
 void
 forward_init(void)
 {
-    static const struct {
-        const char *name;
-        const char *usage;
-    } commands[] = {
-        { "pvrdma/show", "[port] [--format=json]" },
-        { "pvrdma/qps", "[port] [--format=json]" },
-        { "pvrdma/channels", "[port] [--format=json]" },
-        { "pvrdma/ids", "[port] [--format=json]" },
-        { "pvrdma/find-qp", "number [--format=json]" },
-        { "pvrdma/forget-policy", "" },
-        { "pvrdma/history", "[--format=json]" },
-        { "pvrdma/metrics", "" },
-        { "pvrdma/top", "[port] [--interval=ms] [--format=json]" },
-        { "pvrdma/trace",
-          "src-port dst [--qp-type=RC|UC|UD] [--format=json]" },
-    };
-
-    for (size_t i = 0; i < ARRAY_SIZE(commands); i++) {
-        appctl_register(commands[i].name, commands[i].usage, 0, 8,
-                        start_forward, NULL);
+    for (const struct appctl_usage *c = appctl_usages; c->name; c++) {
+        appctl_register(c->name, c->usage, 0, 8, start_forward, NULL);
     }
 }
 

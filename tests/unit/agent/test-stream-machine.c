@@ -110,9 +110,9 @@ kill_stream(struct end *e)
 static void
 take(struct end *e, const struct message *m)
 {
-    stream_machine_take(&e->machine, m->is_direct ? STREAM_DIRECT
-                        : e->facts.may_hold_tunnel ? STREAM_TUNNEL
-                        : STREAM_RELAYED, now);
+    stream_machine_set_socket(&e->machine, m->is_direct ? STREAM_DIRECT
+                              : e->facts.may_hold_tunnel ? STREAM_TUNNEL
+                              : STREAM_RELAYED, now);
     e->generation = m->generation;
     e->is_dead = false;
     e->facts.adapter = STREAM_ADAPTER_UNUSED;
@@ -173,7 +173,7 @@ receive(struct end *e)
         return true;
     } else if (m.event != STREAM_MADE) {
         step(e, m.event);
-    } else if (stream_machine_takes(&e->machine, STREAM_MADE)) {
+    } else if (stream_machine_accepts(&e->machine, STREAM_MADE)) {
         take(e, &m);
     }
     return true;
@@ -324,7 +324,7 @@ test_stream_machine_replacement(void)
                               .adapter_at = STREAM_NEVER };
 
     CU_ASSERT_EQUAL(stream_choose(&m, &f, 0), STREAM_DIRECT);
-    stream_machine_take(&m, STREAM_DIRECT, 0);
+    stream_machine_set_socket(&m, STREAM_DIRECT, 0);
     CU_ASSERT_EQUAL(stream_machine_step(&m, STREAM_BROKEN, 0), STREAM_ASK);
     CU_ASSERT_EQUAL(stream_choose(&m, &f, 0), STREAM_RELAYED);
     f.tunnel_fails = true;
@@ -343,9 +343,9 @@ test_stream_machine_flapping(void)
     int n = 0;
 
     for (now = 0; now < 600000 && n < 1000; n++) {
-        stream_machine_take(&m, STREAM_DIRECT, now);
+        stream_machine_set_socket(&m, STREAM_DIRECT, now);
         stream_machine_step(&m, STREAM_BROKEN, now);
-        stream_machine_take(&m, STREAM_RELAYED, now);
+        stream_machine_set_socket(&m, STREAM_RELAYED, now);
         now = stream_machine_next_poll(&m, &f);
         stream_machine_step(&m, stream_machine_poll(&m, &f, now), now);
     }

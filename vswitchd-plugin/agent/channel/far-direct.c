@@ -286,5 +286,5 @@ handle_retry(struct unixctl_conn *conn, int argc OVS_UNUSED,
 void
 far_direct_init(void)
 {
-    appctl_register("pvrdma/retry-streams", "", 0, 0, handle_retry, NULL);
+    appctl_register("pvrdma/retry-streams", NULL, 0, 0, handle_retry, NULL);
 }

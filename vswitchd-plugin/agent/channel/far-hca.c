@@ -156,8 +156,8 @@ far_hca_hand_over(struct channel *c)
     memcpy(msg.peer_hca_gid, hca->peer_gid, sizeof msg.peer_hca_gid);
     memcpy(msg.peer_gid, c->ends[!side].gid, sizeof msg.peer_gid);
     channel_make_ticket(c, side, &msg.ticket);
-    stream_machine_take(&c->far->streams[0].machine, STREAM_ADAPTER,
-                        time_msec());
+    stream_machine_set_socket(&c->far->streams[0].machine, STREAM_ADAPTER,
+                              time_msec());
     session_send(s, &msg, sizeof msg, NULL, 0);
 }
 

@@ -111,7 +111,7 @@ far_stream_resume(struct channel *c, uint16_t flags)
     for (int i = 0; i < c->n_lanes; i++) {
         struct far_stream *s = &c->far->streams[i];
 
-        stream_machine_take(&s->machine, kind, time_msec());
+        stream_machine_set_socket(&s->machine, kind, time_msec());
         s->direct.cause = RELAY_RESUMED;
         s->direct.own_cause = relay_cause_of_session(far_own_session(c),
                                                      c->far->host);
@@ -165,7 +165,7 @@ is_stale(const struct channel *c, const struct tunnel_purpose *purpose)
     }
     const struct far_stream *s = &c->far->streams[purpose->lane];
     return purpose->generation != s->wanted_generation || s->attempt.is_queued
-           || !stream_machine_takes(&s->machine, STREAM_MADE);
+           || !stream_machine_accepts(&s->machine, STREAM_MADE);
 }
 
 /* Returns true if the running attempt of 'lane' may wait for one of the
@@ -463,7 +463,7 @@ hand_over(struct channel *c, unsigned int lane, int fd, uint32_t generation,
     s->broken_at = 0;
     peers_note_stream(c->far->host);
     far_timers_wake(c);
-    stream_machine_take(&s->machine, kind, s->since);
+    stream_machine_set_socket(&s->machine, kind, s->since);
     s->fd = fcntl(guest_fd, F_DUPFD_CLOEXEC, 0);
     c->generations[lane] = first && !lane ? 0 : generation;     /* CHANNEL. */
     if (first && !lane) {
@@ -608,7 +608,7 @@ far_stream_dial(struct channel *c, unsigned int lane,
     uint8_t ticket[TUNNEL_TICKET_SIZE];
     struct direct_offer offer;
 
-    if (!c->far->driver || !stream_machine_takes(&s->machine, STREAM_FAILED)
+    if (!c->far->driver || !stream_machine_accepts(&s->machine, STREAM_FAILED)
         || s->attempt.is_queued
         || !far_get_number(params, "generation", UINT32_MAX,
                            &purpose.generation)

@@ -354,7 +354,7 @@ far_transport_handle_open(struct channel *c, const struct json *params)
     }
 
     struct stream_machine *m = machine_of(c, msg.lane);
-    if (stream_machine_takes(m, STREAM_WANTS_ADAPTER) && may_start(c, goal)
+    if (stream_machine_accepts(m, STREAM_WANTS_ADAPTER) && may_start(c, goal)
         && far_own_session(c)->n_queued < SESSION_MAX_BEHIND) {
         stream_machine_step(m, STREAM_WANTS_ADAPTER, time_msec());
         begin(c, goal, &msg);

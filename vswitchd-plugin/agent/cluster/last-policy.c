@@ -145,7 +145,7 @@ last_policy_init(void)
     }
     free(problem);
     json_destroy(json);
-    appctl_register("pvrdma/forget-policy", "", 0, 0, handle_forget, NULL);
+    appctl_register("pvrdma/forget-policy", NULL, 0, 0, handle_forget, NULL);
 }
 
 /* Frees the memory; the file stays. */

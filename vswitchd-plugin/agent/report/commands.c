@@ -42,21 +42,15 @@ format_history(const struct json *json OVS_UNUSED, struct ds *ds)
 
 static const struct command {
     const char *name;
-    const char *usage;
     int max_args;
     struct json *(*report)(const struct port *only);
     void (*format)(const struct json *, struct ds *);
 } commands[] = {
-    { "pvrdma/show", "[port] [--format=json]", 2,
-      report_show, report_format_show },
-    { "pvrdma/qps", "[port] [--format=json]", 2,
-      report_qps, report_format_qps },
-    { "pvrdma/channels", "[port] [--format=json]", 2,
-      report_channels, report_format_channels },
-    { "pvrdma/ids", "[port] [--format=json]", 2,
-      report_ids, report_format_ids },
-    { "pvrdma/history", "[--format=json]", 1,
-      report_history, format_history },
+    { "pvrdma/show", 2, report_show, report_format_show },
+    { "pvrdma/qps", 2, report_qps, report_format_qps },
+    { "pvrdma/channels", 2, report_channels, report_format_channels },
+    { "pvrdma/ids", 2, report_ids, report_format_ids },
+    { "pvrdma/history", 1, report_history, format_history },
 };
 
 /* Takes the arguments of 'command'.  Returns NULL or a malloc()ed error. */
@@ -77,7 +71,8 @@ parse_arguments(const struct command *command, int argc, const char *argv[],
                              argv[i]);
         } else if (*only || command->max_args < 2) {
             return xasprintf("%s: too many arguments, usage: %s %s",
-                             command->name, command->name, command->usage);
+                             command->name, command->name,
+                             appctl_get_usage(command->name));
         } else {
             char *error = registry_find(argv[i], only);
             if (error) {
@@ -176,8 +171,7 @@ commands_init(const struct ovs_view *view_)
     for (size_t i = 0; i < ARRAY_SIZE(commands); i++) {
         const struct command *c = &commands[i];
 
-        appctl_register(c->name, c->usage, 0, c->max_args,
-                        run_command,
+        appctl_register(c->name, NULL, 0, c->max_args, run_command,
                         CONST_CAST(struct command *, c));
     }
     appctl_register("pvrdma/port-status", "", 0, 0,

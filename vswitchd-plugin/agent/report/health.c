@@ -151,5 +151,5 @@ run_health(struct unixctl_conn *conn, int argc OVS_UNUSED,
 void
 health_init(void)
 {
-    appctl_register("pvrdma/health", "", 0, 0, run_health, NULL);
+    appctl_register("pvrdma/health", NULL, 0, 0, run_health, NULL);
 }

@@ -575,6 +575,6 @@ run_metrics(struct unixctl_conn *conn, int argc OVS_UNUSED,
 void
 metrics_init(const struct ovs_view *view)
 {
-    appctl_register("pvrdma/metrics", "", 0, 0, run_metrics,
+    appctl_register("pvrdma/metrics", NULL, 0, 0, run_metrics,
                     CONST_CAST(struct ovs_view *, view));
 }

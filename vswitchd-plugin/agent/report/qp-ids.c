@@ -277,6 +277,5 @@ run_find(struct unixctl_conn *conn, int argc, const char *argv[],
 void
 qp_ids_init(void)
 {
-    appctl_register("pvrdma/find-qp", "number [--format=json]", 1, 2, run_find,
-                    NULL);
+    appctl_register("pvrdma/find-qp", NULL, 1, 2, run_find, NULL);
 }

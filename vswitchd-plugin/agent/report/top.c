@@ -497,9 +497,7 @@ run_command(struct unixctl_conn *conn, int argc, const char *argv[],
 void
 top_init(void)
 {
-    appctl_register("pvrdma/top",
-                    "[port] [--interval=ms] [--format=json]", 0, 8,
-                    run_command, NULL);
+    appctl_register("pvrdma/top", NULL, 0, 8, run_command, NULL);
 }
 
 /* Answers those whose time has come. */

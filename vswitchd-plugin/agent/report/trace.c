@@ -435,7 +435,5 @@ run_trace(struct unixctl_conn *conn, int argc, const char *argv[],
 void
 trace_init(void)
 {
-    appctl_register("pvrdma/trace", "src-port dst "
-                    "[--qp-type=RC|UC|UD] [--format=json]", 1, 8,
-                    run_trace, NULL);
+    appctl_register("pvrdma/trace", NULL, 1, 8, run_trace, NULL);
 }

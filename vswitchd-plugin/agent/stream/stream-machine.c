@@ -199,7 +199,7 @@ get_cell(const struct stream_machine *m, enum stream_event event)
 
 /* Returns true if 'event' means something in the present state. */
 bool
-stream_machine_takes(const struct stream_machine *m, enum stream_event event)
+stream_machine_accepts(const struct stream_machine *m, enum stream_event event)
 {
     return get_cell(m, event)->exists;
 }
@@ -255,8 +255,8 @@ stream_machine_step(struct stream_machine *m, enum stream_event event,
 
 /* The endpoint gets a 'socket'.  The machine must take STREAM_MADE. */
 void
-stream_machine_take(struct stream_machine *m, enum stream_kind socket,
-                    long long int now)
+stream_machine_set_socket(struct stream_machine *m, enum stream_kind socket,
+                          long long int now)
 {
     /* A network may end each direct stream soon after its start. */
     if (m->drives && socket != STREAM_DIRECT
@@ -281,8 +281,8 @@ stream_machine_next_poll(const struct stream_machine *m,
     if (m->state == STREAM_UP && !f->adapter) {
         return MIN(get_direct_at(m, f), get_adapter_at(m, f));
     }
-    return stream_machine_takes(m, STREAM_TIMEOUT) ? m->deadline
-                                                   : STREAM_NEVER;
+    return stream_machine_accepts(m, STREAM_TIMEOUT) ? m->deadline
+                                                     : STREAM_NEVER;
 }
 
 /* Returns the event that the time or the facts call for, if any. */

@@ -67,7 +67,7 @@ enum stream_event {
     STREAM_WANTS_LANE,
     STREAM_ASKED,               /* The driver makes a stream. */
     STREAM_ASKED_UPGRADE,       /* The same, but the old one may stay. */
-    STREAM_MADE,                /* For stream_machine_take() only. */
+    STREAM_MADE,                /* For stream_machine_set_socket() only. */
     STREAM_FAILED,              /* The attempt has come to nothing. */
     STREAM_DIAL_FAILED,         /* The driver could not make a direct
                                  * stream. */
@@ -131,10 +131,10 @@ bool stream_is_outdated(const struct stream_machine *,
 
 enum stream_action stream_machine_step(struct stream_machine *,
                                        enum stream_event, long long int now);
-bool stream_machine_takes(const struct stream_machine *, enum stream_event);
+bool stream_machine_accepts(const struct stream_machine *, enum stream_event);
 bool stream_machine_is_attempting(const struct stream_machine *);
-void stream_machine_take(struct stream_machine *, enum stream_kind socket,
-                         long long int now);
+void stream_machine_set_socket(struct stream_machine *, enum stream_kind,
+                               long long int now);
 enum stream_event stream_machine_poll(const struct stream_machine *,
                                       const struct stream_facts *,
                                       long long int now);
