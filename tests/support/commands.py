@@ -120,13 +120,18 @@ def process_state(pid):
         return 'Z'
 
 
+def resume(pid):
+    with contextlib.suppress(ProcessLookupError):   # It may have been ended.
+        os.kill(pid, signal.SIGCONT)
+
+
 @contextlib.contextmanager
 def stopped(*pids):
     """Stops the processes one after the other, for the time of the block."""
     with contextlib.ExitStack() as stack:
         for pid in pids:
             os.kill(pid, signal.SIGSTOP)
-            stack.callback(os.kill, pid, signal.SIGCONT)
+            stack.callback(resume, pid)
             wait_for('the stop', lambda pid=pid: process_state(pid) == 'T')
         yield
 

@@ -28,6 +28,14 @@ ipv4(void)
     };
 }
 
+static bool
+is_equal(const struct grh *a, const struct grh *b)
+{
+    return a->v2 == b->v2 && a->class_flow == b->class_flow
+           && a->hop_limit == b->hop_limit && !memcmp(a->sgid, b->sgid, 16)
+           && !memcmp(a->dgid, b->dgid, 16);
+}
+
 static void
 test_grh_ipv6(void)
 {
@@ -38,14 +46,14 @@ test_grh_ipv6(void)
     static const uint8_t v2[8] = { 0x6a, 0xbc, 0xde, 0xf1, 0, 44, 17, 7 };
     CU_ASSERT(!memcmp(p, v2, 8));
     CU_ASSERT(!memcmp(p + 8, grh.sgid, 16) && !memcmp(p + 24, grh.dgid, 16));
-    CU_ASSERT(grh_decode(p, &back) && !memcmp(&grh, &back, sizeof grh));
+    CU_ASSERT(grh_decode(p, &back) && is_equal(&grh, &back));
 
     grh.v2 = false;
     CU_ASSERT_EQUAL(grh_get_type(&grh), 0);
     grh_encode(p, &grh, 8, false);      /* 12 + 8 + 8 + 4. */
     static const uint8_t v1[8] = { 0x6a, 0xbc, 0xde, 0xf1, 0, 32, 27, 7 };
     CU_ASSERT(!memcmp(p, v1, 8));
-    CU_ASSERT(grh_decode(p, &back) && !memcmp(&grh, &back, sizeof grh));
+    CU_ASSERT(grh_decode(p, &back) && is_equal(&grh, &back));
 }
 
 /* The header with this checksum is one that others have computed. */
@@ -61,7 +69,7 @@ test_grh_ipv4(void)
         192, 168, 0, 1, 192, 168, 0, 199,
     };
     CU_ASSERT(!memcmp(p, expected, GRH_SIZE));
-    CU_ASSERT(grh_decode(p, &back) && !memcmp(&grh, &back, sizeof grh));
+    CU_ASSERT(grh_decode(p, &back) && is_equal(&grh, &back));
 
     CU_ASSERT_EQUAL(grh_get_type(&grh), 2);
 
@@ -75,13 +83,13 @@ test_grh_ipv4(void)
     grh.v2 = false;
     grh_encode(p, &grh, 0, false);
     CU_ASSERT(p[0] >> 4 == 6 && p[6] == GRH_NEXT_IBA);
-    CU_ASSERT(grh_decode(p, &back) && !memcmp(&grh, &back, sizeof grh));
+    CU_ASSERT(grh_decode(p, &back) && is_equal(&grh, &back));
 
     /* A GID may look like the start of one. */
     grh.sgid[12] = 0x45;
     grh_encode(p, &grh, 0, false);
     grh_set_checksum(p);
-    CU_ASSERT(grh_decode(p, &back) && !memcmp(&grh, &back, sizeof grh));
+    CU_ASSERT(grh_decode(p, &back) && is_equal(&grh, &back));
 }
 
 void
