@@ -44,7 +44,6 @@ EXTRA_DIST += \
 	Documentation/howto/cluster.rst \
 	Documentation/howto/containers.rst \
 	Documentation/howto/libvirt.rst \
-	Documentation/howto/getting-started.rst \
 	Documentation/howto/guests.rst \
 	Documentation/howto/ipsec.rst \
 	Documentation/howto/kubernetes.rst \
@@ -75,6 +74,7 @@ EXTRA_DIST += \
 	Documentation/intro/what-is-ovs-pvrdma.rst \
 	Documentation/ref/agents.rst \
 	Documentation/ref/limits.rst \
+	Documentation/ref/older-releases.rst \
 	Documentation/ref/verbs.rst \
 	Documentation/ref/versions.rst \
 	Documentation/ref/wire-format.rst \

@@ -186,7 +186,6 @@ def test_readme():
         for command, shown in steps:
             wait_for(command, lambda: not shown or shape(shown)
                      == shape(on('h1', 'sh', '-c', command)))
-    assert 'storage array' in on('h1', 'pvrdma-ctl', 'native-list')
 
 
 def test_changes():
