@@ -24,6 +24,12 @@ check_PROGRAMS += tests/unit/test-bad-frames
 TESTS += tests/unit/test-bad-frames
 tests_unit_test_bad_frames_LDADD = libpvrdma-vm.la libpvrdma.la -lcunit
 tests_unit_test_bad_frames_SOURCES = tests/unit/wire/test-bad-frames.c
+
+check_PROGRAMS += tests/unit/test-direct-lies
+TESTS += tests/unit/test-direct-lies
+tests_unit_test_direct_lies_LDADD = libpvrdma.la -lcunit
+tests_unit_test_direct_lies_SOURCES = tests/support/direct-link.h \
+	tests/unit/verbs/test-direct-lies.c
 endif
 
 # The KEEPs of rdma_cm connections.

@@ -114,6 +114,73 @@ test_command_bounds(void)
     }
 }
 
+struct mad_send {
+    struct pvrdma_sq_wqe_hdr hdr;
+    struct pvrdma_sge sge;
+};
+#define MAD(MEMBER, VALUE) POKE(mad_send, MEMBER, VALUE)
+
+/* Sends on a new QP 1.  Returns the completion's status, or -1. */
+static int
+send_mad(const struct drv_pd *pd, struct drv_cq *cq, const struct mad_send *s)
+{
+    const struct drv_qp_init init = { DRV_QP_GSI, cq, cq, .max_send_wr = 4,
+                                      .max_recv_wr = 4, .sig_all = true };
+    const struct drv_qp_attr ready = { .state = QPS_RTS };
+    struct pvrdma_cqe cqe;
+    struct drv_qp qp;
+
+    /* The change of state takes the request. */
+    return vm_driver_create_qp(pd, &init, &qp)
+           || vm_driver_queue_send(&qp, &s->hdr, &s->sge)
+           || vm_driver_modify_qp(&qp, &ready, QP_STATE)
+           || vm_driver_poll(cq, 1, &cqe) != 1 || vm_driver_destroy_qp(&qp)
+           ? -1 : (int) cqe.status;
+}
+
+static void
+test_mad_bounds(void)
+{
+    struct drv_pd pd, bare;
+    struct drv_mr dma;
+    struct drv_cq cq;
+
+    REQUIRE(arena_open(&r) && !vm_driver_create_pd(&r.driver->kernel, &pd)
+            && !vm_driver_create_pd(&r.driver->kernel, &bare)
+            && !vm_driver_create_dma_mr(&pd, &dma)
+            && !vm_driver_create_cq(&r.driver->kernel, 4, &cq));
+
+    struct mad_send valid = {
+        { .opcode = PVRDMA_WR_SEND, .num_sge = 1, .wr.ud.remote_qpn = 1 },
+        { vm_ram_alloc(&r.driver->ram, PAGE)->pages[0], 256, dma.lkey },
+    };
+    const struct {
+        enum wc_status status;
+        const char *cause;      /* In the log, or NULL. */
+        struct poke pokes[N_POKES];
+    } rows[] = {
+        { WC_SUCCESS, "goes to QP 1", { MAD(hdr.wr.ud.remote_qpn, 2) } },
+        { WC_SUCCESS, "carries no MAD" },
+        { WC_LOC_LEN_ERR, NULL, { MAD(sge.length, 255) } },
+        { WC_LOC_PROT_ERR, NULL, { MAD(sge.lkey, dma.lkey + 1) } },
+        { WC_LOC_PROT_ERR, NULL, { MAD(sge.addr, ARENA_HOLE) } },
+        { WC_LOC_QP_OP_ERR, NULL, { MAD(hdr.opcode, WR_SEND_WITH_IMM) } },
+        { WC_LOC_QP_OP_ERR, "opcode", { MAD(hdr.opcode, WR_RDMA_READ) } },
+        { WC_LOC_QP_OP_ERR, "no GID", { MAD(hdr.wr.ud.av.gid_index, 1) } },
+    };
+
+    for (size_t i = 0; i < N_OF(rows); i++) {
+        struct mad_send send = valid;
+
+        poke_all(&send, rows[i].pokes);
+        CHECK_ROW(i, send_mad(&pd, &cq, &send), rows[i].status);
+        CHECK_ROW(i, !rows[i].cause
+                     || vm_host_has_logged(r.vm->host, rows[i].cause), true);
+    }
+    valid.sge.lkey = 0;
+    CU_ASSERT_EQUAL(send_mad(&bare, &cq, &valid), WC_LOC_PROT_ERR);
+}
+
 /* Beyond the table of GIDs lie other members, some of which are 0. */
 static void
 test_gid_index_bound(void)
@@ -177,6 +244,7 @@ test_activation_bounds(void)
 
 const struct conf_case vm_bound_cases[] = {
     CASE(test_command_bounds, ON_VM | NOT_RELOADED),
+    CASE(test_mad_bounds, ON_VM | NOT_RELOADED),
     CASE(test_gid_index_bound, ON_VM | NOT_RELOADED),
     CASE(test_activation_bounds, ON_VM | NOT_RELOADED),
     { NULL },

@@ -9,11 +9,14 @@
 #include <errno.h>
 #include <linux/vfio.h>
 #include <stdlib.h>
+#include <sys/mman.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "conformance/vm/vm-arena.h"
+#include "frontend/vm/host/guest-memory.h"
+#include "support/poke.h"
 
 #define BOTH (VFC_DMA_READ | VFC_DMA_WRITE)
 
@@ -125,6 +128,72 @@ test_client_accesses_outside(void)
                 == EINVAL);
         REQUIRE(vm_client_call(c, VFC_REGION_WRITE_MULTI, &multi, sizeof multi,
                                NULL, 0, NULL) == EINVAL);
+    }
+    REQUIRE(conf_roundtrip(&r.p));
+}
+
+static void
+test_client_wrong_members(void)
+{
+    enum {
+        NONE = VFIO_IRQ_SET_ACTION_TRIGGER | VFIO_IRQ_SET_DATA_NONE,
+        FDS = VFIO_IRQ_SET_ACTION_TRIGGER | VFIO_IRQ_SET_DATA_EVENTFD,
+        MSIX = VFIO_PCI_MSIX_IRQ_INDEX, N_IRQS = VFIO_PCI_NUM_IRQS,
+        CONFIG = VFIO_PCI_CONFIG_REGION_INDEX, ALL = DRV_N_VECTORS,
+        N_REGIONS = VFIO_PCI_NUM_REGIONS,
+    };
+    static const struct {
+        uint16_t command, n_words;
+        uint32_t words[9];
+        int error;
+    } rows[] = {
+        { VFC_DMA_UNMAP, 6, { 24, 1 }, ENOTSUP },
+        { VFC_DEVICE_GET_INFO, 4, { 16 }, 0 },
+        { VFC_DEVICE_GET_REGION_INFO, 8, { 32, 0, N_REGIONS - 1 }, 0 },
+        { VFC_DEVICE_GET_REGION_INFO, 8, { 32, 0, N_REGIONS }, EINVAL },
+        { VFC_DEVICE_GET_IRQ_INFO, 4, { 16, 0, N_IRQS - 1 }, 0 },
+        { VFC_DEVICE_GET_IRQ_INFO, 4, { 16, 0, N_IRQS }, EINVAL },
+        { VFC_DEVICE_SET_IRQS, 5, { 20, NONE, N_IRQS - 1 }, 0 },
+        { VFC_DEVICE_SET_IRQS, 5, { 20, NONE, N_IRQS }, EINVAL },
+        { VFC_DEVICE_SET_IRQS, 5, { 20, NONE, MSIX, 0, 1 }, ENOTSUP },
+        { VFC_DEVICE_SET_IRQS, 5, { 20, FDS, MSIX, ALL }, 0 },
+        { VFC_DEVICE_SET_IRQS, 5, { 20, FDS, MSIX, ALL + 1 }, EINVAL },
+        { VFC_DEVICE_SET_IRQS, 5, { 20, FDS, MSIX, ALL, 1 }, EINVAL },
+        { VFC_REGION_READ, 4, { 0, 0, CONFIG, 0 }, EINVAL },
+        { VFC_REGION_WRITE, 5, { 0, 0, CONFIG, 4 }, 0 },
+        { VFC_REGION_WRITE, 5, { 0, 0, CONFIG, 2 }, EINVAL },
+        { VFC_REGION_WRITE_MULTI, 8, { 1, 0, 0, 0, CONFIG, 4 }, 0 },
+        { VFC_REGION_WRITE_MULTI, 8, { 0, 0, 0, 0, CONFIG, 4 }, EINVAL },
+        { VFC_REGION_WRITE_MULTI, 9, { 1, 0, 0, 0, CONFIG, 4 }, EINVAL },
+        { VFC_REGION_WRITE_MULTI, 8, { 1, 0, 240, 0, CONFIG, 12 }, EINVAL },
+    };
+    struct arena r;
+
+    REQUIRE(arena_open(&r));
+    for (size_t i = 0; i < N_OF(rows); i++) {
+        CHECK_ROW(i, vm_client_call(&r.driver->client, rows[i].command,
+                                    rows[i].words,
+                                    rows[i].n_words * sizeof *rows[i].words,
+                                    NULL, 0, NULL), rows[i].error);
+    }
+    REQUIRE(conf_roundtrip(&r.p));
+}
+
+/* The guest's RAM is the first file. */
+static void
+test_client_too_many_files(void)
+{
+    struct arena r;
+
+    REQUIRE(arena_open(&r));
+    for (size_t n = 2; n <= GUEST_MEMORY_MAX_FILES + 1; n++) {
+        int fd = memfd_create("dimm", MFD_CLOEXEC);
+
+        REQUIRE(!ftruncate(fd, PAGE));
+        CHECK_ROW(n, vm_client_dma_map(&r.driver->client, fd, 0,
+                                       ARENA_HOLE + n * PAGE, PAGE, BOTH),
+                  n > GUEST_MEMORY_MAX_FILES ? ENOSPC : 0);
+        close(fd);
     }
     REQUIRE(conf_roundtrip(&r.p));
 }
@@ -323,6 +392,8 @@ const struct conf_case vm_protocol_cases[] = {
     CASE(test_client_wrong_sizes, ON_VM),
     CASE(test_client_unknown_commands, ON_VM),
     CASE(test_client_accesses_outside, ON_VM),
+    CASE(test_client_wrong_members, ON_VM),
+    CASE(test_client_too_many_files, ON_VM | NOT_RELOADED),
     CASE(test_client_wrong_descriptors, ON_VM),
     CASE(test_client_wrong_maps, ON_VM),
     CASE(test_client_splits_messages, ON_VM),

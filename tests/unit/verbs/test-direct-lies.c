@@ -1,0 +1,126 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+
+/* A direct copy with a valid entry of its peer's table, and with one wrong
+ * member. */
+
+#include "support/cunit-run.h"
+#include "support/direct-link.h"
+#include "support/poke.h"
+
+#define IOVA 0x10000
+#define SIZE 8
+#define LISTED ((uint64_t) DIRECT_MAX_PAGES * DIRECT_PAGE_SIZE)
+#define OPEN (direct_gate_name(PEER_SERIAL, PEER_QPN, 0) | DIRECT_GATE_RIGHTS)
+
+struct claim {
+    uint32_t key, revoked;
+    uint64_t address, gate, page;
+    struct direct_region entry;
+};
+#define SET(MEMBER, VALUE) POKE(claim, MEMBER, VALUE)
+#define PAGED SET(entry.has_pages, 1)
+
+static void
+publish(const struct poke pokes[N_POKES])
+{
+    struct direct_users *users
+        = (void *) the_link.views[DIRECT_SLOT_USERS].base;
+    uint8_t *base = the_link.views[DIRECT_SLOT_TABLE].base;
+    struct direct_table *table = (void *) base;
+    struct claim claim = {
+        .key = 1, .address = IOVA, .gate = OPEN,
+        .entry = { .key = 1, .access = UINT32_MAX, .iova = IOVA, .size = SIZE,
+                   .slot = DIRECT_FIRST_FILE,
+                   .serial = DIRECT_FIRST_FILE + 1 },
+    };
+
+    poke_all(&claim, pokes);
+    users->revoked = claim.revoked;
+    table->gates[PEER_QPN].word = claim.gate;
+    table->regions[claim.key >> 8] = claim.entry;
+    memcpy(base + direct_pages_at(0), &claim.page, sizeof claim.page);
+    wqe->rkey = claim.key;
+    wqe->remote_addr = claim.address;
+    wqe->length = SIZE;
+    wqe->n_sge = 1;
+    wqe->sge[0] = (struct sge) { 0, SIZE, LOCAL_KEY };
+}
+
+static bool
+executes(uint8_t opcode)
+{
+    qp.sq = (struct send_queue) { .bypassed = 0 };
+    wqe->opcode = opcode;
+    return copy_execute(bypass, &qp, wqe, true) == BYPASS_DONE;
+}
+
+static bool
+fetches(void)
+{
+    const struct chan_reth reference = { wqe->remote_addr, wqe->rkey, SIZE };
+    struct mr_holds holds;
+    struct cursor cursor;
+
+    mr_holds_init(&holds);
+    cursor_init(&cursor, &pd, wqe->sge, 1, 0, ACCESS_LOCAL_WRITE, &holds);
+    return !copy_fetch(bypass, &qp, &reference, &cursor);
+}
+
+static void
+test_direct_checks_each_member(void)
+{
+    enum { WRITE = 1, READ = 2, ATOMIC = 4, SEND = 8, ALL = 15 };
+    const struct {
+        int possible;
+        struct poke pokes[N_POKES];
+    } rows[] = {
+        { ALL },
+        { 0, { SET(revoked, 1) } },
+        { 0, { SET(gate, OPEN + (1 << 4)) } },
+        { 0, { SET(gate, OPEN + (1 << 12)) } },
+        { 0, { SET(gate, OPEN + (UINT64_C(1) << 36)) } },
+        { ALL - READ, { SET(gate, OPEN - ACCESS_REMOTE_READ) } },
+        { SEND + WRITE, { SET(entry.access, ACCESS_REMOTE_WRITE) } },
+        { 0, { SET(key, 2) } },
+        { 0, { SET(key, 0), SET(entry.key, 0) } },
+        { 0, { SET(entry.domain, 1) } },
+        { 0, { SET(entry.size, SIZE - 1) } },
+        { 0, { SET(address, IOVA + 2 * SIZE) } },
+        { 0, { SET(address, IOVA - SIZE), SET(entry.offset, SIZE) } },
+        { 0, { SET(entry.serial, 9) } },
+        { 0, { SET(entry.slot, 9), SET(entry.serial, 0) } },
+        { 0, { SET(entry.slot, DIRECT_SLOT_TABLE), SET(entry.serial, 1) } },
+        { ALL, { SET(entry.offset, FILE_SIZE - SIZE) } },
+        { 0, { SET(entry.offset, FILE_SIZE - SIZE + 1) } },
+        { 0, { SET(entry.offset, FILE_SIZE + SIZE) } },
+        { ALL - ATOMIC, { SET(entry.offset, 4) } },
+        { ALL - ATOMIC, { SET(address, 4), SET(entry.iova, 4) } },
+        { ALL, { PAGED, SET(page, FILE_SIZE - SIZE) } },
+        { 0, { PAGED, SET(page, FILE_SIZE) } },
+        { 0, { PAGED, SET(page, FILE_SIZE + SIZE) } },
+        { ALL, { PAGED, SET(entry.offset, LISTED - SIZE) } },
+        { 0, { PAGED, SET(entry.offset, LISTED) } },
+        { ALL, { SET(key, 0x101), SET(entry.key, 0x101) } },
+        { 0, { PAGED, SET(key, 0x101), SET(entry.key, 0x101) } },
+    };
+
+    open_link();
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        publish(rows[i].pokes);
+        CHECK_ROW(i, WRITE * executes(WR_RDMA_WRITE)
+                     + READ * executes(WR_RDMA_READ)
+                     + ATOMIC * executes(WR_ATOMIC_FETCH_AND_ADD)
+                     + SEND * fetches(), rows[i].possible);
+    }
+}
+
+int
+main(void)
+{
+    CU_initialize_registry();
+    CU_ADD_TEST(CU_add_suite("direct-lies", NULL, NULL),
+                test_direct_checks_each_member);
+    return cunit_run();
+}
