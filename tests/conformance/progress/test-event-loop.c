@@ -42,6 +42,7 @@ static struct pair {
 static int fds[N_PAIRS + 1];    /* The channels, and an eventfd. */
 static int set, outer_set;
 static bool is_served;
+static volatile sig_atomic_t n_signals;
 
 /* --- The loop --- */
 
@@ -72,9 +73,8 @@ wait_by_poll(int ms, const struct timespec *ts, const sigset_t *mask)
     return n < 0 ? n : ready;
 }
 
-/* Returns a bit for each of 'fds' that is ready, or -1. */
 static int
-wait_for(int ms, const sigset_t *mask)
+wait_once(int ms, const sigset_t *mask)
 {
     const struct timespec ts = { ms / 1000, ms % 1000 * 1000000L };
     struct epoll_event events[N_PAIRS + 1];
@@ -97,6 +97,22 @@ wait_for(int ms, const sigset_t *mask)
         ready |= 1 << events[i].data.u64;
     }
     return n < 0 ? n : ready;
+}
+
+/* Returns a bit for each of 'fds' that is ready, or -1.  A stall of the thread
+ * ends epoll_wait() without a signal. */
+static int
+wait_for(int ms, const sigset_t *mask)
+{
+    int error = errno, n_before = n_signals;
+    int ready = wait_once(ms, mask);
+
+    for (int i = 0; i < N_TRIES && ready < 0 && errno == EINTR
+                    && n_signals == n_before; i++) {
+        errno = error;
+        ready = wait_once(ms, mask);
+    }
+    return ready;
 }
 
 static void
@@ -282,7 +298,7 @@ test_loop_passes_waits_without_a_channel_on(void)
     CU_ASSERT(!epoll_ctl(fd, EPOLL_CTL_ADD, fds[1], &event)
               && !epoll_ctl(fd, EPOLL_CTL_DEL, fds[1], NULL));
     warm_up();
-    CU_ASSERT_EQUAL(epoll_wait(fd, &event, 1, BOTH_PHASES_MS), 0);
+    CU_ASSERT(!TEMP_FAILURE_RETRY(epoll_wait(fd, &event, 1, BOTH_PHASES_MS)));
     CU_ASSERT_EQUAL(poll(&other, 1, BOTH_PHASES_MS), 0);
     CU_ASSERT_EQUAL(loop_has_lanes(), is_served);
     CU_ASSERT(!wait_for(BOTH_PHASES_MS, NULL) && !loop_has_lanes());
@@ -313,7 +329,7 @@ test_loop_reply_does_not_wait_for_a_handler(void)
 
 /* --- Signals --- */
 
-static volatile sig_atomic_t n_signals, must_jump;
+static volatile sig_atomic_t must_jump;
 static sigjmp_buf jump;
 static timer_t timer;
 
