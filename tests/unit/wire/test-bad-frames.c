@@ -68,6 +68,9 @@ static void
 check(int line, bool (*takes)(size_t), const uint8_t *valid, size_t size,
       const struct row rows[], size_t n)
 {
+    uint8_t headers[32] = { 0 };
+
+    memcpy(headers, valid, size < sizeof headers ? size : sizeof headers);
     for (size_t i = 0; i <= n; i++) {
         const struct row row = i < n ? rows[i] : (struct row) { .size = 0 };
 
@@ -75,7 +78,7 @@ check(int line, bool (*takes)(size_t), const uint8_t *valid, size_t size,
         memcpy(frame, valid, size);
         poke_all(frame, row.pokes);
         if (!row.is_unsealed) {
-            seal(valid);
+            seal(headers);
         }
         check_row(__FILE__, line, i, takes(row.size ? row.size : size),
                   i == n);
