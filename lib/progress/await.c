@@ -308,6 +308,15 @@ await_serve(struct await *await)
     }
 }
 
+/* From now on the caller's armings hand 'lane' over. */
+static void
+stop_expecting_loop(struct lane *lane)
+{
+    if (lane_is_of_loop(lane)) {
+        atomic_store_explicit(&lane->sleep.n_armings, 0, memory_order_relaxed);
+    }
+}
+
 /* As await_look(), for one 'lane', which is held. */
 static bool
 look_at_lane(struct await *await, struct lane *lane, bool *kickp)
@@ -318,6 +327,7 @@ look_at_lane(struct await *await, struct lane *lane, bool *kickp)
         lane_push(lane);        /* The replies of the last round. */
     }
     if (await_get_fd(lane) < 0 || has_sleeper(lane)) {
+        stop_expecting_loop(lane);
         return false;
     }
 
@@ -401,9 +411,7 @@ await_sleep(struct await *await, int fd, uint64_t max_ns)
 void
 await_leave_lane(struct lane *lane)
 {
-    if (lane_is_of_loop(lane)) {
-        atomic_store_explicit(&lane->sleep.n_armings, 0, memory_order_relaxed);
-    }
+    stop_expecting_loop(lane);
     if (lane_hand_over(lane, HAND_OVER_SILENCE)) {
         device_kick(lane->device);
     }
