@@ -11,15 +11,14 @@ from debian_host import Host, make_image, make_root
 from machines.lan import Lan
 from runner import SOURCE, case, want
 
-SCRIPTS = ('''packages/booted.py packages/guests_unit.py support/commands.py
-    support/played_qemu.py support/sample_guest.py support/sample_qemu.py
-    support/verbs_peer.py support/vm_nvme.py system/agent/privileges.py
+SCRIPTS = ('''packages/booted.py packages/guests_unit.py
+    system/agent/privileges.py
     ../utilities/kubernetes/pvrdma_kubernetes/oom.py''').split()
 PROGRAMS = 'vm-nvme', 'verbs-peer'
 
 
 def add_steps(bed, root):
-    for name in SCRIPTS:
+    for name in *SCRIPTS, *SOURCE.glob('tests/support/*.py'):
         shutil.copy(SOURCE / 'tests' / name, root.path / 'opt')
     for name in PROGRAMS:
         shutil.copy(bed.options.build / 'tests' / name, root.path / 'opt')

@@ -4,7 +4,7 @@
 import re
 from pathlib import Path
 
-PAGE = Path(__file__).resolve().parents[2] / 'Documentation/topics/trust.rst'
+PAGE = Path(__file__).resolve().parent / '../../Documentation/topics/trust.rst'
 HEADER = Path('/usr/include/linux/capability.h')
 
 
