@@ -187,6 +187,7 @@ TESTSUITE_HELPERS = \
 	tests/system/multihost/hca_client.py \
 	tests/system/multihost/held_sockets.py \
 	tests/system/multihost/impostor.py \
+	tests/system/multihost/native-cm.py \
 	tests/system/multihost/native-vm.py \
 	tests/system/multihost/packaged.py \
 	tests/system/multihost/pods-plugin.py \

@@ -123,6 +123,28 @@ tests_unit_test_vm_cm_LDADD = libpvrdma-vm.la libpvrdma-base.la -lcunit
 tests_unit_test_vm_cm_SOURCES = tests/unit/vm/test-vm-cm.c
 endif
 
+# What the CM helper refuses.
+if HAVE_CUNIT
+check_PROGRAMS += tests/unit/test-bridge
+TESTS += tests/unit/test-bridge
+tests_unit_test_bridge_CPPFLAGS = $(AM_CPPFLAGS) -I$(srcdir)/vswitchd-plugin
+tests_unit_test_bridge_LDADD = libpvrdma-base.la -lrdmacm -libverbs -lcunit
+tests_unit_test_bridge_SOURCES = tests/support/bridge-bed.h \
+	tests/unit/cm/test-bridge.c \
+	vswitchd-plugin/cm-bridge/bridge-conn.c \
+	vswitchd-plugin/cm-bridge/bridge-id.c
+endif
+
+# What a device refuses of QEMU and of the keeper.
+if HAVE_CUNIT
+check_PROGRAMS += tests/unit/test-vm-sockets
+TESTS += tests/unit/test-vm-sockets
+tests_unit_test_vm_sockets_CPPFLAGS = $(AM_CPPFLAGS) -I$(srcdir)/utilities
+tests_unit_test_vm_sockets_LDADD = libpvrdma-vm.la libpvrdma-base.la -lcunit
+tests_unit_test_vm_sockets_SOURCES = tests/unit/vm/test-vm-sockets.c \
+	utilities/vm/keeper-msg.c
+endif
+
 # The checks of a VM's MADs on path roce.
 if HAVE_CUNIT
 check_PROGRAMS += tests/unit/test-vm-mad

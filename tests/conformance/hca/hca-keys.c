@@ -19,6 +19,7 @@
 
 /* As lib/hca/memory/shadow-key.c has it. */
 #define HEAR_MS 1000
+#define MAX_KEYS (1U << 20)
 
 static unsigned int
 count(enum port_hca_key_op op)
@@ -261,7 +262,60 @@ test_keys_told_too_late(void)
     leave_unreachable_peer(WR_RDMA_WRITE, true);
 }
 
+/* Hands 'msg' to the endpoint of 'qp'.  Returns the key on the peer's device
+ * that the endpoint then has for 'msg.rkey', or 0. */
+static uint32_t
+hear(struct qp *qp, struct port_msg_hca_key msg)
+{
+    const struct lane *lane = qp_lane(qp);
+
+    pthread_mutex_lock(&qp->device->mutex);
+    msg.channel += lane->owner->id;
+    shadow_key_receive(qp->device, &msg);
+
+    const struct shadow_key *e = shadow_key_find(&lane->shadow->keys,
+                                                 msg.rkey);
+    uint32_t rkey = e && e->state == SHADOW_KEY_KNOWN ? e->rkey : 0;
+    pthread_mutex_unlock(&qp->device->mutex);
+    return rkey;
+}
+
+#define HEAR(OP, ...)                                                   \
+    hear(p.qa, (struct port_msg_hca_key) { .op = PORT_HCA_KEY_##OP,     \
+                                           __VA_ARGS__ })
+
+static void
+test_keys_of_a_lying_peer(void)
+{
+    struct conf_pair p;
+
+    REQUIRE(open_pair(&p, false));
+    struct shadow_keys *keys = &qp_lane(p.qa)->shadow->keys;
+    uint32_t n = keys->n;
+
+    HEAR(TELL, .rkey = 7, .hca_rkey = 1, .channel = 100);
+    HEAR(TELL, .rkey = 7, .hca_rkey = 1, .error = EIO);
+    HEAR(TELL, .rkey = 0, .hca_rkey = 1);
+    HEAR(ANSWER, .rkey = 7, .hca_rkey = 1);
+    HEAR(INVALIDATE, .rkey = 7);
+    HEAR(TOLD, .rkey = 7);
+    HEAR(TOLD, .rkey = p.a->mr->key);
+    CU_ASSERT(keys->n == n);
+    CU_ASSERT(HEAR(TELL, .rkey = 7, .hca_rkey = 1) == 1);
+    CU_ASSERT(HEAR(ANSWER, .rkey = 7, .hca_rkey = 2) == 1);
+
+    qp_lock(p.qa);
+    for (uint32_t key = 100; keys->n < MAX_KEYS / 4 - 1; key++) {
+        shadow_key_add(keys, key << 8)->state = SHADOW_KEY_KNOWN;
+    }
+    qp_unlock_idle(p.qa);
+    CU_ASSERT(HEAR(TELL, .rkey = 8, .hca_rkey = 1) == 1);
+    CU_ASSERT(HEAR(TELL, .rkey = 9, .hca_rkey = 1) == 0);
+    CU_ASSERT(write_to(&p, p.b->mr->key, 1) == WC_SUCCESS);
+}
+
 const struct conf_case hca_key_cases[] = {
+    CASE(test_keys_of_a_lying_peer, ON_HCA),
     CASE(test_keys_are_told_when_made, ON_HCA),
     CASE(test_keys_are_told_to_peers_alone, ON_HCA),
     CASE(test_keys_of_a_deaf_peer, ON_HCA),

@@ -219,7 +219,67 @@ test_lies_name_another_pd(void)
     b->pd = own;
 }
 
+/* These ends share no memory, so not even a right reference is fetched. */
+static void
+test_lies_in_references(void)
+{
+    enum { RIGHT = sizeof(struct chan_reference), SEND = CHAN_OP_SEND };
+    static const struct lie rows[] = {
+        { SEND, WHOLE | CHAN_REFERENCE, RIGHT, 8 },
+        { SEND, WHOLE | CHAN_REFERENCE, RIGHT + 1, 8 },
+        { SEND, WHOLE | CHAN_REFERENCE, RIGHT, 0 },
+        { SEND, WHOLE | CHAN_REFERENCE, RIGHT, CHAN_MAX_SEGMENT + 1 },
+        { CHAN_OP_WRITE, WHOLE | CHAN_REFERENCE, RIGHT, 8 },
+    };
+
+    for (size_t i = 0; i < N_OF(rows); i++) {
+        const struct chan_reference reference
+            = { .payload.length = rows[i].announced, .flags = WHOLE };
+
+        REQUIRE(begin(0));
+        conf_recv(p.qb, 1, p.b->buf, BUF_SIZE);
+        memcpy(p.a->buf, &reference, RIGHT);
+        CHECK_ROW(i, tell(rows[i]).resp.refusal == CHAN_NAK_INV_REQ, i > 0);
+        end();
+    }
+}
+
+static void
+test_lies_to_a_failed_qp(void)
+{
+    REQUIRE(begin(0));
+    CU_ASSERT(!qp_modify(p.qb, &(struct qp_attr) { .state = QPS_ERR },
+                         QP_STATE));
+    tell((struct lie) { CHAN_OP_WRITE, WHOLE, 8, 8 });
+    CU_ASSERT(!p.b->buf[0]);
+    end();
+}
+
+/* The address is aligned, but the memory behind it is not, or is in pieces. */
+static void
+test_lies_split_an_atomic(void)
+{
+    for (size_t n = 1; n <= 2; n++) {
+        struct conf_opts opts = conf_default_opts();
+        struct mr *mr = NULL;
+
+        opts.access |= ACCESS_REMOTE_ATOMIC;
+        REQUIRE(conf_pair_open(&p, &opts));
+        struct mr_extent extents[] = { { p.b->buf, 4 }, { p.b->buf + 20, 8 } };
+        REQUIRE(!mr_reg(p.b->pd, &extents[2 - n], n, 0,
+                        ACCESS_LOCAL_WRITE | ACCESS_REMOTE_ATOMIC, 0, NULL,
+                        &mr));
+        conf_post_rdma(p.a, p.qa, WR_ATOMIC_FETCH_AND_ADD, 8, 0, mr->key, 1);
+        CU_ASSERT(conf_expect(p.a, 1, WC_REM_OP_ERR));
+        CU_ASSERT(!mr_dereg(mr));
+        conf_cleanup();
+    }
+}
+
 const struct conf_case lie_cases[] = {
+    CASE(test_lies_in_references, ON_MEMCPY),
+    CASE(test_lies_to_a_failed_qp, ON_MEMCPY),
+    CASE(test_lies_split_an_atomic, ON_MEMCPY),
     CASE(test_lies_in_requests, ON_MEMCPY),
     CASE(test_lies_fill_the_replies, ON_MEMCPY),
     CASE(test_lies_in_responses, ON_MEMCPY),

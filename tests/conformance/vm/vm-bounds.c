@@ -8,6 +8,7 @@
 #include <errno.h>
 
 #include "conformance/vm/vm-arena.h"
+#include "frontend/vm/net/gsi-rings.h"
 #include "frontend/vm/vm-private.h"
 #include "support/poke.h"
 
@@ -242,7 +243,63 @@ test_activation_bounds(void)
     CU_ASSERT(vm_driver_control(r.driver, 3) == EREMOTEIO);
 }
 
+static void
+deliver_mad(void)
+{
+    static const uint8_t zeros[256];
+
+    gsi_deliver(vm_host_device(r.vm->host), zeros, zeros, zeros);
+}
+
+static void
+test_mad_receive_bounds(void)
+{
+    enum { NONE = -1, SIZE = 296 };
+    static const struct {
+        uint32_t state, n_sge, length;
+        int status;
+    } rows[] = {
+        { QPS_RTR, 1, SIZE, WC_SUCCESS },
+        { QPS_RTR, 1, SIZE - 1, WC_LOC_LEN_ERR },
+        { QPS_RTR, 2, SIZE, WC_LOC_LEN_ERR },
+        { QPS_RTR, 0, 0, NONE },
+        { QPS_INIT, 1, SIZE, NONE },
+        { QPS_ERR, 1, SIZE, WC_WR_FLUSH_ERR },
+    };
+    struct drv_pd pd;
+    struct drv_mr dma;
+    struct drv_cq cq;
+    const struct drv_qp_init init = { DRV_QP_GSI, &cq, &cq, NULL, 4, 4 };
+
+    REQUIRE(arena_open(&r) && !vm_driver_create_pd(&r.driver->kernel, &pd)
+            && !vm_driver_create_dma_mr(&pd, &dma)
+            && !vm_driver_create_cq(&r.driver->kernel, 4, &cq));
+    deliver_mad();
+    for (size_t i = 0; i < N_OF(rows); i++) {
+        const struct drv_qp_attr attr = { .state = rows[i].state };
+        const struct pvrdma_sge sge = {
+            vm_ram_alloc(&r.driver->ram, PAGE)->pages[0], rows[i].length,
+            dma.lkey,
+        };
+        struct pvrdma_cqe cqe = { .status = NONE };
+        struct drv_qp qp;
+
+        REQUIRE(!vm_driver_create_qp(&pd, &init, &qp));
+        if (rows[i].n_sge) {
+            CU_ASSERT(!vm_driver_post_recv(&qp, 1, &sge, 1));
+            ((struct pvrdma_rq_wqe_hdr *) qp.recv.entries)->num_sge
+                = rows[i].n_sge;
+        }
+        CU_ASSERT(!vm_driver_modify_qp(&qp, &attr, QP_STATE));
+        deliver_mad();
+        vm_driver_poll(&cq, 1, &cqe);
+        CHECK_ROW(i, (int) cqe.status, rows[i].status);
+        CU_ASSERT(!vm_driver_destroy_qp(&qp));
+    }
+}
+
 const struct conf_case vm_bound_cases[] = {
+    CASE(test_mad_receive_bounds, ON_VM | NOT_RELOADED),
     CASE(test_command_bounds, ON_VM | NOT_RELOADED),
     CASE(test_mad_bounds, ON_VM | NOT_RELOADED),
     CASE(test_gid_index_bound, ON_VM | NOT_RELOADED),

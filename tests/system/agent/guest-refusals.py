@@ -167,9 +167,8 @@ def test_others_services():
 
 
 @contextlib.contextmanager
-def connected(port='p2'):
-    flags = pm.MARKS | pm.DIRECT
-    with Guest('p1', flags) as a, Guest(port, flags) as b:
+def connected(port='p2', flags=pm.MARKS | pm.DIRECT):
+    with Guest('p1', pm.MARKS | pm.DIRECT) as a, Guest(port, flags) as b:
         for one, other in (a, b), (b, a):
             answers(one, 'connect', gid=other.address, peer_qpn=other.qpn)
         a.heard()
@@ -186,6 +185,21 @@ def check_channel(name, effect, **values):
         assert b.heard() == {effect} - {None}, name
 
 
+def check_receiver(name, limit, **values):
+    """The message reaches no peer that does not know it, and does not pile up
+    at one that is behind."""
+    with connected(flags=0) as (a, b, channel):
+        answers(a, name, channel=channel, **values)
+        assert not b.heard()
+    with connected() as (a, b, channel):
+        for _ in range(limit):
+            a.say(name, channel=channel, **values)
+        a.heard()
+        b.call(port_client.ATTRS)
+        assert 0 < len(b.notices) < limit, len(b.notices)
+        b.heard()
+
+
 def pin_path(path):
     vsctl('set Interface p1 other_config:pvrdma-path=' + path)
     with Guest('p2') as guest:
@@ -200,6 +214,7 @@ def test_others_channels():
     vsctl('clear Port p3 tag')
     wait_for('VLAN 0', lambda: not port_client.shown('p3')['vlan'])
     check_channel('direct-share', 'direct-share', fds=SEALED)
+    check_receiver('direct-unshare', 3000)
     check_channel('want-lane', 'lane')
     check_channel('want-lane', None, n_lanes=0)
     check_channel('broken', 'revoke', error=errno.EMFILE)
@@ -217,6 +232,8 @@ def test_others_channels():
 
     pin_path('tcp')
     check_channel('marks', 'marks')
+    check_receiver('marks', 3000)
+    check_channel('direct-share', None, fds=SEALED)
     check_channel('broken', 'stream')
     check_channel('transport', None, op=6)
     with connected() as (a, b, channel):

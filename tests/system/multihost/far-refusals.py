@@ -21,7 +21,7 @@ import port_client                                      # noqa: E402
 import port_messages as pm                              # noqa: E402
 from commands import appctl, ctl, on, scaled, vsctl, wait_for   # noqa: E402
 from far import pid_of, run_tests, rundir               # noqa: E402
-from impostor import DATA, H1, QPN, Agent               # noqa: E402
+from impostor import CONTROL, DATA, H1, QPN, Agent      # noqa: E402
 
 ID, OTHER_ID, GID, GROUP = '05' * 16, '06' * 16, 'fd00::99', 'ff0e::1'
 BITS_24, BITS_32 = (1 << 24) - 1, (1 << 32) - 1
@@ -69,7 +69,12 @@ FORMS = {
 }
 UPLINK = dict(path='hca', hca_gid='::ffff:10.9.0.2', hca_lid=0, hca_mtu=1024)
 WRONG_UPLINK = dict(hca_gid=None, hca_lid=1 << 16, hca_mtu=(1000, 128, 8192))
+ANSWER = b'PVRDMAST' + bytes(8)
 END = dict(gid=GID, lid=0, qpn=1, bulk_qpn=2, psn=3, mtu=1024)
+
+
+def flip(data, at):
+    return data[:at] + bytes([data[at] ^ 1]) + data[at + 1:]
 
 
 class Host(Agent):
@@ -164,13 +169,15 @@ class Dialogue(contextlib.ExitStack):
         return dict(self.ends('wish'), **self.channel, lane=0, generation=0,
                     **more)
 
-    def dial(self):
-        stream = self.enter_context(socket.create_connection(
-            (H1, DATA), scaled(20), (self.host.ip, 0)))
-        stream.sendall(struct.pack(
-            '!8sHHI16s16s16x', b'PVRDMAST', 1, 4, 0,
-            *(bytes.fromhex(self.host.last['opened'][member])
-              for member in ('ticket', 'channel'))))
+    def dial(self, *wrong_bytes):
+        hello = struct.pack('!8sHHI16s16s16x', b'PVRDMAST', 1, 4, 0, *(
+            bytes.fromhex(self.host.last['opened'][member])
+            for member in ('ticket', 'channel')))
+        for data in *(flip(hello, at) for at in wrong_bytes), hello:
+            stream = self.enter_context(socket.create_connection(
+                (H1, DATA), scaled(20), (self.host.ip, 0)))
+            stream.sendall(data)
+            assert bool(stream.recv(16)) == (data == hello), data
         wait_for('the stream', lambda: 'guest channel' in self.effects())
 
     def opened(self, **more):
@@ -179,7 +186,7 @@ class Dialogue(contextlib.ExitStack):
         return dict(self.channel, lane=0, generation=asked['generation'],
                     **more)
 
-    def accept(self, **changes):
+    def accept(self, answer=ANSWER, **changes):
         """h1 dials only for the right "opened"."""
         valid = self.opened(ticket=ID)
         with socket.create_server((self.host.ip, DATA)) as server:
@@ -190,8 +197,11 @@ class Dialogue(contextlib.ExitStack):
             server.settimeout(scaled(20))
             stream = self.enter_context(server.accept()[0])
         assert bytes.fromhex(ID) in stream.recv(64, socket.MSG_WAITALL)
-        stream.sendall(b'PVRDMAST' + bytes(8))
-        wait_for('the stream', lambda: 'guest channel' in self.effects())
+        stream.sendall(answer)
+        if answer == ANSWER:
+            wait_for('the stream', lambda: 'guest channel' in self.effects())
+        else:
+            assert 'guest channel' not in self.effects()
 
     def bind(self, method, **changes):
         self.pair = dict(self.channel, **self.qpns)
@@ -241,6 +251,21 @@ def test_links():
             assert host.hear_until_end()
 
 
+def test_greetings():
+    for change in ({}, dict(host=None), dict(host=0), dict(version=None),
+                   dict(version='2'), dict(version=3)):
+        hello = {name: value for name, value in {
+            'version': 2, 'host': 'h0', **change}.items() if value is not None}
+        with socket.create_connection((H1, CONTROL), scaled(20)) as link:
+            link.sendall(json.dumps(dict(method='hello', params=[hello],
+                                         id=None)).encode())
+            assert bool(link.recv(1)) == (not change), change
+    for at in 0, 11, 15:
+        with Dialogue(9) as d:
+            d.host_says('wish', 'open', d.wish())
+            d.accept(flip(ANSWER, at))
+
+
 def test_following():
     with Dialogue(0) as d:
         d.host.say('wish', **d.wish())
@@ -258,7 +283,14 @@ def test_following():
         d.third.say('open', **dict(opening, from_gid=d.third.gid,
                                    from_port='h9p1'))
         assert 'opened' not in d.effects()
-        d.dial()
+        d.dial(0, 9, 11, 16, 63)
+        for method, params in (
+                ('unwish', dict(d.host.end, qpn=QPN)),
+                ('wish', dict(d.host.end, **d.qpns, peer_gid=GID, qp_type=2))):
+            d.host.say(method, **params)
+            d.host.say('bind', **d.channel, **d.qpns)
+            assert d.effects() & {'unbind', 'guest bound'} == {'unbind'}
+        d.host.say('wish', **dict(params, peer_gid=d.gid))
         d.bind('bind', binding=1)
         d.host.say('answer', **answer)
         assert not d.effects()
@@ -266,6 +298,10 @@ def test_following():
         d.host_says('marks', 'guest marks',
                     dict(d.channel, count=1, marks='00' * 12), count=2,
                     marks=None, channel=OTHER_ID)
+        for gid in d.host.gid, d.third.gid, d.gid:
+            d.guest.say('resolve', **d.own, qpn=d.guest.add_qp(4), peer_qpn=5,
+                        gid=pm.gid_of(gid))
+            assert bool(d.effects()) == (gid != d.host.gid), gid
         d.in_vain('want-lane', d.channel, lanes=1)
         d.in_vain('opened', opening, ticket=ID)
         d.in_vain('stale', d.channel)
@@ -277,6 +313,9 @@ def test_following():
         d.host_says('open', 'opened', d.opening(from_session=OTHER_ID))
         d.dial()
         d.in_vain('move', d.pair, **d.channel)
+        d.in_vain('await', d.pair, **d.channel)
+        d.host.say('bind', **d.qpns, **d.channel)
+        assert d.effects() == {'unbind'}
         for channel in d.channel, first:
             d.in_vain('unbind', d.pair, **channel, reason='for a test')
             assert ('for a test' in appctl('pvrdma/history', host='h1')) == (
@@ -316,6 +355,12 @@ def test_direct():
             d.host.say('opened', **d.opened(**{**offer, **change}))
             assert ('guest socket' in d.effects()) == bool(flags
                                                            and not change)
+    for version in 4, 5:
+        appctl('pvrdma/retry-streams', host='h1')
+        with Dialogue(0, pm.SOCKETS, 'h1p2') as d:
+            d.host.say('wish', **d.wish())
+            d.host.say('open', **d.opening(direct=version, relay=0))
+            assert ('guest socket' in d.effects()) == (version == 4)
 
 
 def test_datagrams():
@@ -386,6 +431,13 @@ def test_offload():
         d.guest_says('hca-qp', 'hca-qp',
                      dict(d.own, **made, qpn=d.guest.qpn, peer_qpn=QPN),
                      qpn=d.other.qpn, peer_qpn=1, channel=0)
+        d.guest_says('hca-qp', 'hca-qp',
+                     dict(d.own, qpn=d.guest.qpn, peer_qpn=QPN, state=5,
+                          hca_qpn=9, goal=BITS_24))
+        assert 'goal' not in d.host.last['hca-qp']
+        d.host_says('hca-qp', 'guest hca-qp',
+                    {**d.pair, **made, 'state': 5, 'goal': OTHER_ID})
+        assert d.guest.word('hca-qp', 7) == d.own['channel']
         d.guest_says('hca-key', 'hca-key', d.own, channel=0)
         d.host_says('hca-key', 'guest hca-key', d.host.last['hca-key'], op=11)
         d.in_vain('marks', d.channel, count=1, marks='00' * 12)

@@ -311,15 +311,29 @@ def test_wrong_sockets():
         assert b.is_closed()
 
     # These would make the peer connect to a service of a host.
-    for address in ('10.1.0.2', 5432), ('127.0.0.1', PORTS[0]):
+    for address in (('10.1.0.2', 5432), ('10.1.0.2', PORTS.stop),
+                    ('127.0.0.1', PORTS[0])):
         server = listener(address)
         with played_pair() as (a, b):
             b.give(lambda: server)
             assert a.family() == socket.AF_UNIX and SOCKET not in a.last_flags
 
-    # An endpoint that never answers.
+    # The ticket goes to no other place than the peer's.
+    for port, address in ((PORTS[3], ('10.1.0.2', PORTS[4])),
+                          (PORTS[5], ('127.0.0.1', PORTS[5]))):
+        server, other = listener(('10.1.0.2', port)), listener(address)
+        with played_pair() as (a, b):
+            b.give(lambda: server)
+            a.give(lambda: connected(socket_of('h2'), other)).close()
+            assert a.family() == socket.AF_UNIX
+            with contextlib.suppress(ConnectionError):
+                assert not other.accept()[0].recv(1)
+
+    # An endpoint never answers, and another session does.
+    server, third = listener(('10.1.0.2', PORTS[6])), Played('h2')
     with played_pair() as (a, b):
-        assert a.family() == socket.AF_UNIX
+        third.send(packet(SOCKET, until(b, SOCKET)[3]), [server.fileno()])
+        assert a.family() == socket.AF_UNIX and SOCKET not in a.last_flags
         assert 'stopped or slow' in shown('h1')
 
 

@@ -21,6 +21,7 @@
 #include "rc/requester.h"
 #include "support/cunit-run.h"
 #include "support/fake-agent/fake-agent.h"
+#include "support/poke.h"
 #include "verbs/cq.h"
 #include "verbs/mr.h"
 
@@ -510,6 +511,88 @@ test_moves_bound_is_late(void)
     expect_late_failure(0);
 }
 
+/* A message about a move that end 0 has not made itself. */
+struct forgery {
+    uint32_t qpn;
+    uint8_t binding;
+    struct chan_move msg;
+};
+#define SET(MEMBER, VALUE) POKE(forgery, MEMBER, VALUE)
+#define PAST SET(binding, CHAN_MAX_BINDING)
+
+/* Returns the number of the lane that the first QP of end 1 is then on. */
+static unsigned int
+forge(enum chan_op op, uint32_t seq, const struct poke pokes[N_POKES])
+{
+    const struct qp *own = ends[0].flows[0].qp;
+    struct lane *lane = ends[0].channel->lanes[0];
+    struct forgery f = { own->peer_qpn, own->binding.peer,
+                         { .seq = seq, .from = own->qpn, .target = 1 } };
+
+    poke_all(&f, pokes);
+    const struct chan_hdr hdr = {
+        chan_w0(op, 0, CHAN_FIRST | CHAN_LAST, f.qpn),
+        chan_w1(0, f.binding, 0),
+    };
+    spin_lock(&lane->lock);
+    CU_ASSERT(!lane->transport->ops->send(lane->transport, hdr, &f.msg,
+                                          sizeof f.msg, NULL, 0, 0));
+    lane->transport->ops->flush(lane->transport);
+    lane_unlock(lane);
+    for (int i = 0; i < 3; i++) {
+        fake_ns += CLOCK_NS_PER_MS;
+        serve(&ends[1], 0);
+        control(&ends[1]);
+    }
+    return qp_lane(ends[1].flows[0].qp)->number;
+}
+
+static void
+test_moves_check_questions(void)
+{
+    static const struct poke none[N_POKES], rows[][N_POKES] = {
+        { SET(qpn, 0xffffff) }, { PAST }, { SET(msg.from, 0) },
+        { SET(msg.target, 0) }, { SET(msg.target, N_LANES) },
+        { SET(msg.target, PORT_CHANNEL_MAX_LANES) },
+        { SET(msg.target, CHAN_MOVE_GOAL) },
+        { SET(msg.target, CHAN_MOVE_DEVICE) },
+        { SET(msg.psn, 1) }, { SET(msg.seq, 1) },
+    };
+
+    open_bed();
+    struct qp *qp = ends[1].flows[0].qp;
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        CHECK_ROW(i, forge(CHAN_OP_MOVE_ASK, i + 1, rows[i]), 0);
+        CHECK_ROW(i, qp_move(qp)->state, QP_MOVE_NONE);
+    }
+    atomic_store(&qp->state, QPS_SQE);
+    CU_ASSERT(!forge(CHAN_OP_MOVE_ASK, 50, none));
+    atomic_store(&qp->state, QPS_RTS);
+    CU_ASSERT(forge(CHAN_OP_MOVE_ASK, 51, none) == 1);
+    close_bed();
+}
+
+static void
+test_moves_check_answers(void)
+{
+    static const struct poke none[N_POKES], rows[][N_POKES] = {
+        { SET(qpn, 0xffffff) }, { PAST }, { SET(msg.from, 0) },
+        { SET(msg.seq, 0) },
+    };
+
+    open_bed();
+    const struct qp_move *m = qp_move(ends[1].flows[0].qp);
+    CU_ASSERT(!move(&ends[1], 0, 1));
+    CU_ASSERT(!forge(CHAN_OP_MOVE_DECLINE, m->seq, none) && m->declined);
+    CU_ASSERT(!forge(CHAN_OP_MOVE_AGREE, m->seq, none));
+    CU_ASSERT(!move(&ends[1], 0, 1));
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        CHECK_ROW(i, forge(CHAN_OP_MOVE_AGREE, m->seq, rows[i]), 0);
+    }
+    CU_ASSERT(forge(CHAN_OP_MOVE_AGREE, m->seq, none) == 1);
+    close_bed();
+}
+
 int
 main(void)
 {
@@ -524,5 +607,7 @@ main(void)
     CU_ADD_TEST(suite, test_moves_report_blocked_lane);
     CU_ADD_TEST(suite, test_moves_answer_never_comes);
     CU_ADD_TEST(suite, test_moves_bound_is_late);
+    CU_ADD_TEST(suite, test_moves_check_questions);
+    CU_ADD_TEST(suite, test_moves_check_answers);
     return cunit_run();
 }

@@ -13,6 +13,7 @@
 
 #include "frontend/vm/net/cm-proxy.h"
 #include "support/cunit-run.h"
+#include "support/poke.h"
 #include "wire/cm-msg.h"
 #include "wire/port-msg-cm.h"
 
@@ -837,6 +838,189 @@ test_cm_reset(void)
     CU_ASSERT(peer_gets(CM_MSG_REJ) && quiet());
 }
 
+/* Each letter is a message: q REQ, p REP, u RTU, j REJ, d DREQ, e DREP and
+ * k KEEP.  Capitals are the peer's.  Leaves the answers to the last one. */
+static void
+play(const char *letters)
+{
+    static const char peers[] = " QPUJDEK", guests[] = "q jpude";
+
+    (*letters == 'q' ? start_active : start_passive)();
+    for (const char *c = letters + 1; *c; c++) {
+        drain();
+        if (*c == 'q') {
+            guest_requests();
+        } else if (strchr(guests, *c)) {
+            guest_says(REQ + (int) (strchr(guests, *c) - guests));
+        } else {
+            peer_says((int) (strchr(peers, *c) - peers));
+        }
+    }
+}
+
+/* Has the proxy sent only these?  0 stands for none. */
+static bool
+answers(int mad_kind, int msg_kind)
+{
+    return (!mad_kind || guest_gets(mad_kind))
+           && (!msg_kind || peer_gets(msg_kind)) && quiet();
+}
+
+static void
+test_cm_out_of_turn(void)
+{
+    static const struct {
+        const char *letters;
+        int mad_kind, msg_kind;
+    } rows[] = {
+        { "qU", 0, CM_MSG_REJ }, { "qD", 0, CM_MSG_DREP }, { "qKU" },
+        { "qPP" }, { "qPK" }, { "qPuE" }, { "QP" }, { "QU" }, { "QpUP" },
+        { "QpUQ" }, { "QpUDQ", 0, CM_MSG_REJ }, { "qJP", 0, CM_MSG_REJ },
+        { "qJJ" }, { "qJE" }, { "qu" }, { "Qu" }, { "QJu" }, { "qPuu" },
+        { "qd", DREP }, { "qPudd" }, { "qJd", DREP }, { "qPp", REJ },
+        { "Qpp" }, { "QpUDp" }, { "QpUDep", REJ }, { "QpUDjp", REJ },
+        { "qJj" }, { "qPued", 0, CM_MSG_DREQ }, { "qPq", REP }, { "qPuq" },
+        { "qPuDq", REJ },
+    };
+
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        play(rows[i].letters);
+        CHECK_ROW(i, answers(rows[i].mad_kind, rows[i].msg_kind), true);
+    }
+}
+
+static void
+test_cm_other_addresses(void)
+{
+    for (int i = 0; i < 2; i++) {
+        const uint8_t **gidp = i ? &own : &peer;
+
+        start_established();
+        *gidp = own6;
+        guest_says(DREQ);
+        CU_ASSERT(answers(DREP, 0));
+        peer_says(CM_MSG_DREQ);
+        CU_ASSERT(answers(0, CM_MSG_DREP));
+        guest_requests();
+        CU_ASSERT(answers(0, CM_MSG_REQ));
+
+        start_passive();
+        *gidp = own6;
+        CU_ASSERT(rq_psn(GUEST_QPN, PEER_QPN, 1) == (i ? PEER_PSN : 1));
+        peer_says(CM_MSG_REQ);
+        CU_ASSERT(answers(REQ, CM_MSG_KEEP));
+    }
+}
+
+static void
+test_cm_other_connections(void)
+{
+    struct port_msg_cm in;
+    uint32_t key = 0;
+
+    start_established();
+    struct cm_msg m = peer_msg(CM_MSG_DREQ);
+    m.from++;
+    peer_sends(m);
+    CU_ASSERT(answers(0, CM_MSG_DREP));
+    in = wrap(m);
+    in.hdr.flags = PORT_CM_GONE;
+    in.peer_gid[15]++;
+    cm_proxy_from_peer(proxy, &in);
+    CU_ASSERT(quiet());
+    begin_mad(SIDR_REQ, GUEST_ID, 0);
+    send_mad();
+    CU_ASSERT(answers(SIDR_REP, 0) && body[4] == CM_SIDR_UNSUPPORTED);
+
+    start_passive();
+    begin_mad(SIDR_REP, number, 0);
+    send_mad();
+    CU_ASSERT(quiet());
+    in = wrap(peer_msg(CM_MSG_REQ));
+    in.peer[15]++;
+    cm_proxy_from_peer(proxy, &in);
+    CU_ASSERT(answers(REQ, CM_MSG_KEEP));
+
+    /* The key under which the table has the peer's request. */
+    memcpy(&key, name, sizeof key);
+    begin_req(key ^ PEER_ID ^ PEER_PSN);
+    send_mad();
+    CU_ASSERT(answers(0, CM_MSG_REQ));
+
+    play("QpU");
+    drain();
+    for (int i = 0; i < 2; i++) {
+        begin_mad(REP, GUEST_ID + 1, number + i);
+        send_mad();
+        CU_ASSERT(answers(REJ, 0));
+    }
+}
+
+static void
+test_cm_values_beyond_bounds(void)
+{
+    struct cm_msg m = peer_msg(CM_MSG_REQ);
+
+    start();
+    begin_mad(REQ - 1, 0, 0);
+    CU_ASSERT(!cm_proxy_from_guest(proxy, mad, own, peer));
+    begin_req(GUEST_ID);
+    body[141] = 5 << 4;
+    send_mad();
+    CU_ASSERT(answers(REJ, 0));
+
+    struct port_msg_cm in = wrap(m);
+    in.service += 1 << 16;
+    cm_proxy_from_peer(proxy, &in);
+    CU_ASSERT(answers(0, CM_MSG_REJ));
+
+    m.ack_timeout = 32;
+    m.path_mtu = 6;
+    peer_sends(m);
+    CU_ASSERT(guest_gets(REQ) && body[95] >> 3 == 19 && body[50] >> 4 == 5);
+
+    for (int reason = 0; reason <= 256; reason += 256) {
+        start_passive();
+        begin_mad(REJ, 0, number);
+        put(10, 2, reason);
+        send_mad();
+        CU_ASSERT(answers(0, CM_MSG_REJ) && msg.reason == CM_REJ_CONSUMER);
+    }
+}
+
+/* A sum counts only for the established connections of its sender. */
+static void
+test_cm_sums_of_others(void)
+{
+    static const struct {
+        const char *letters;
+        struct poke pokes[N_POKES];
+    } rows[] = {
+        { "qPu" },
+        { "qP" },
+        { "qPu", { POKE(port_msg_cm, peer[15], 1) } },
+        { "qPu", { POKE(port_msg_cm, own_gid[0], 1) } },
+        { "qPu", { { offsetof(struct port_msg_cm, data)
+                     + offsetof(struct cm_msg, qpn), 1, 1 } } },
+    };
+
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        play(rows[i].letters);
+        struct cm_msg m = peer_msg(CM_MSG_KEEP);
+        m.flags = CM_MSG_KNOWS_SUMS;
+        peer_sends(m);
+        drain();
+
+        m.flags |= CM_MSG_SUM;
+        m.qpn = htonl(1);
+        m.psn = htonl(cm_msg_term(PEER_ID, number));
+        struct port_msg_cm in = wrap(m);
+        poke_all(&in, rows[i].pokes);
+        cm_proxy_from_peer(proxy, &in);
+        CHECK_ROW(i, quiet(), !i);
+    }
+}
+
 int
 main(void)
 {
@@ -861,6 +1045,11 @@ main(void)
     CU_ADD_TEST(suite, test_cm_own_address);
     CU_ADD_TEST(suite, test_cm_limits);
     CU_ADD_TEST(suite, test_cm_reset);
+    CU_ADD_TEST(suite, test_cm_out_of_turn);
+    CU_ADD_TEST(suite, test_cm_other_addresses);
+    CU_ADD_TEST(suite, test_cm_other_connections);
+    CU_ADD_TEST(suite, test_cm_values_beyond_bounds);
+    CU_ADD_TEST(suite, test_cm_sums_of_others);
     int status = cunit_run();
     cm_proxy_destroy(proxy);
     return status;

@@ -1,0 +1,96 @@
+# SPDX-License-Identifier: Apache-2.0
+# Copyright (c) 2026 The ovs-pvrdma authors.
+"""What the agent refuses between a session and the CM helper, which the test
+plays.  The sandbox is that of native.py."""
+import errno
+import os
+import socket
+import struct
+import sys
+
+sys.dont_write_bytecode = True
+import port_client                                      # noqa: E402
+import port_messages as pm                              # noqa: E402
+from commands import scaled, wait_for                   # noqa: E402
+
+REQ, REP, RTU, REJ = 1, 2, 3, 4
+REVOKE, CM, LISTENED = 6, 7, 8
+OWN, ARRAY, STRANGER = map(pm.gid_of, ('10.9.0.17', '10.9.0.50', '10.9.0.51'))
+NATIVE = b'\xff' * 16
+QPN, VIRTUAL = 0x1234, 1
+KIND_AT = 105                   # In a packet of the helper.
+
+
+def cm(kind, qpn=QPN, flags=0, **values):
+    data = struct.pack('!4B8xI275xB', 1, kind, 0, 2, qpn, flags)
+    return {'own_gid': OWN, 'gid': ARRAY, 'size': len(data), 'data': data,
+            'peer': b'' if kind == REQ else NATIVE, **values}
+
+
+class Bed:
+    def __init__(self):
+        with socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET) as server:
+            server.bind(os.environ['OVS_RUNDIR'] + '/pvrdma-cm.p1.sock')
+            server.listen()
+            server.settimeout(scaled(20))
+            self.guest = pm.Guest('p1', pm.HCA)
+            self.guest.lease(port_client.QP, QPN, 1)
+            self.guest.say('cm-listen')
+            self.helper = server.accept()[0]
+        self.size = len(self.helper.recv(1 << 16))
+        self.helper.setblocking(False)
+        self.effects()
+
+    def effects(self):
+        """The guest's news, and (type, kind) of the helper's."""
+        found = self.guest.heard() | self.guest.heard()
+        try:
+            while packet := self.helper.recv(self.size):
+                found.add((packet[4], packet[KIND_AT]))
+        except BlockingIOError:
+            return found
+        return found | {'helper ends'}
+
+    def guest_says(self, values):
+        self.guest.say('cm', **values)
+        return self.effects()
+
+    def helper_says(self, kind, values, version=1):
+        self.helper.send((struct.pack('II', version, kind) + pm.message(
+            'cm', **values)).ljust(self.size, b'\0'))
+        return self.effects()
+
+
+def check_guest(bed):
+    with pm.Guest('p1') as plain:
+        for wrong in (dict(qpn=QPN + 1), dict(qpn=plain.qpn),
+                      dict(qpn=bed.guest.lease(count=2)[1]),
+                      dict(flags=VIRTUAL)):
+            assert bed.guest_says(cm(REQ, **wrong)) == {f'cm {errno.ENXIO}'}
+            assert bed.guest_says(cm(REP, **wrong)) == {'cm', (CM, REJ)}
+    for wrong in dict(gid=STRANGER), dict(own_gid=bed.guest.address):
+        assert (CM, REQ) not in bed.guest_says(cm(REQ, **wrong))
+        assert bed.guest_says(cm(RTU, **wrong)) == {'cm', (REVOKE, 0)}
+    for kind in REQ, REP, RTU:
+        assert bed.guest_says(cm(kind)) == {(CM, kind)}
+
+    for _ in range(1500):       # The helper reads none of them.
+        bed.guest.say('cm', **cm(RTU))
+    assert bed.guest.heard() == {f'cm {errno.ENOBUFS}'}
+    wait_for('the backlog', lambda: not bed.effects())
+
+
+def test_refusals():
+    bed = Bed()
+    for values, found in ((dict(service=1), set()), (dict(own=b'2'), set()),
+                          ({}, {'cm-listen'}),
+                          (dict(error=errno.EADDRINUSE), set())):
+        assert bed.helper_says(LISTENED, values) == found, values
+    for gid in STRANGER, bed.guest.address:
+        assert bed.helper_says(CM, cm(REQ, gid=gid)) == {(CM, REQ)}
+    assert bed.helper_says(CM, cm(REQ, own=b'')) == {'cm'}
+    check_guest(bed)
+    assert 'helper ends' in bed.helper_says(CM, cm(REQ), version=2)
+
+
+port_client.run(globals(), sys.argv)

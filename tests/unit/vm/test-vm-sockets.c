@@ -1,0 +1,113 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+
+/* What a device refuses on its sockets to QEMU and to the keeper. */
+
+#include <errno.h>
+#include <inttypes.h>
+#include <sys/socket.h>
+
+#include "frontend/vm/carrier/vhost-user.h"
+#include "frontend/vm/migration/migration.h"
+#include "frontend/vm/migration/qtest.h"
+#include "support/cunit-run.h"
+#include "support/poke.h"
+#include "vm/keeper-msg.h"
+
+/* Returns a socket that has these bytes, and then ends.  The next call closes
+ * the socket. */
+static int
+socket_with(const void *bytes, size_t size)
+{
+    static int fds[2] = { -1, -1 };
+
+    close(fds[0]);
+    CU_ASSERT(!socketpair(AF_UNIX, SOCK_STREAM, 0, fds)
+              && write(fds[1], bytes, size) == (ssize_t) size);
+    close(fds[1]);
+    return fds[0];
+}
+
+static void
+test_sockets_vhost_user(void)
+{
+    static const struct {
+        uint32_t announced, size;
+        int error;
+    } rows[] = {
+        { 8, 20, 0 }, { 8, 19, EPROTO }, { 0, 11, EPROTO },
+        { 8000, 8012, EPROTO }, { 0, 0, ECONNRESET },
+    };
+    uint32_t words[2048] = { VHU_SET_FEATURES, VHU_VERSION };
+
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        struct vhu_request r;
+
+        words[2] = rows[i].announced;
+        CHECK_ROW(i, vhu_peek(socket_with(words, rows[i].size), &r),
+                  rows[i].error);
+    }
+    for (size_t n = 7; n <= 8; n++) {
+        uint8_t *bytes = NULL;
+        size_t size = 0;
+
+        CHECK_ROW(n, vhu_read_state(socket_with(words, n), -1, 8, &bytes,
+                                    &size), n < 8 ? 0 : EBADMSG);
+        free(bytes);
+    }
+}
+
+static void
+test_sockets_qtest(void)
+{
+    static const struct {
+        const char *address;
+        int n_digits;
+        uint64_t asked, answered;
+        int error;
+    } rows[] = {
+        { "OK 0x1f", 96, 1, 1, 0 },
+        { "NO 0x1f", 96, 1, 1, EPROTO },
+        { "OK 0x1g", 96, 1, 1, EPROTO },
+        { "OK 0x1f", 95, 1, 1, EPROTO },
+        { "OK 0x1f", 3000, 1, 1, EPROTO },
+        { "OK 0x1f", 96, 1, 2, EAGAIN },
+        { "OK 0x1f", 96, 0, 0, EAGAIN },
+    };
+
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        struct state_pci pci;
+        char text[4096];
+        int n = snprintf(text, sizeof text,
+                         "OK 0x0\n%s\nOK 0x%0*d\nFAIL pvrdma-%"PRIu64"\n",
+                         rows[i].address, rows[i].n_digits, 0,
+                         rows[i].answered);
+        struct qtest q = { socket_with(text, n), rows[i].asked };
+
+        CHECK_ROW(i, qtest_run(&q, &pci), rows[i].error);
+    }
+}
+
+static void
+test_sockets_keeper(void)
+{
+    uint32_t msg[] = { KEEPER_SLOT, KEEPER_N_SLOTS - 1 };
+
+    CU_ASSERT(keeper_msg_receive(socket_with(msg, 8), NULL) == KEEPER_SLOT);
+    CU_ASSERT(!keeper_msg_receive(socket_with(msg, 7), NULL));
+    msg[1]++;
+    CU_ASSERT(!keeper_msg_receive(socket_with(msg, 8), NULL));
+}
+
+int
+main(void)
+{
+    CU_initialize_registry();
+
+    CU_pSuite suite = CU_add_suite("vm-sockets", NULL, NULL);
+    CU_ADD_TEST(suite, test_sockets_vhost_user);
+    CU_ADD_TEST(suite, test_sockets_qtest);
+    CU_ADD_TEST(suite, test_sockets_keeper);
+    return cunit_run();
+}
