@@ -430,7 +430,7 @@ def main():
     os.environ['PVRDMA_PEER_TIMEOUT'] = '22'    # Emulation is slow.
     os.environ['PVRDMA_PEER_PAUSE_US'] = '5000'
     try:
-        globals()[sys.argv[1]]()
+        commands.run_tests(globals(), sys.argv[1:2], '')
     except Exception:
         print(sh('journalctl -n 40; tail -n 25 /var/log/openvswitch/*pvrdma* '
                  f'/run/h2/*.log /tmp/*.err {GUESTS_LOG} || :'))

@@ -143,3 +143,9 @@ def terminate_through(keeper, worker):
     os.kill(keeper, signal.SIGCONT)
     wait_for('the order', lambda: f'ShdPnd:\t{1 << signal.SIGTERM - 1:016x}'
              in Path(f'/proc/{worker}/status').read_text())
+
+
+def run_tests(functions, names, prefix='test_'):
+    """Calls each of 'names', with 'prefix', in a module's 'functions'."""
+    for name in names:
+        functions[prefix + name]()

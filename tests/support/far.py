@@ -20,7 +20,7 @@ import time
 
 sys.dont_write_bytecode = True
 from commands import (  # noqa: E402
-    appctl, attempt, ctl, on, scaled, wait_for)
+    appctl, attempt, ctl, on, run_tests, scaled, wait_for)
 from port_client import (   # noqa: E402
     BOUND, DISCONNECT, Endpoint, Place, packet)
 from verbs_peer import (    # noqa: E402
@@ -609,12 +609,6 @@ def test_untrusted_guest():
             rows = on(host, "cat", "/proc/net/" + table, check=False)
             own = {word for row in rows.splitlines() for word in row.split()}
             assert not inodes & own, (table, inodes & own)
-
-
-def run_tests(tests, names):
-    for name in names:
-        tests["test_" + name]()
-        print("ok", name)
 
 
 if __name__ == "__main__":

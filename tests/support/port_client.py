@@ -13,10 +13,9 @@ import select
 import socket
 import struct
 import subprocess
-import sys
 import time
 
-from commands import appctl, scaled, vsctl, wait_for
+from commands import appctl, run_tests, scaled, vsctl, wait_for
 
 HELLO, ATTRS, LEASE, RESUME = 1, 2, 3, 4
 RELEASE, CONNECT, DISCONNECT = 16, 17, 18
@@ -295,15 +294,5 @@ def run(tests, argv):
     that are named in argv[5:], or all; argv[1:5] are the run directory, two
     ports and the command that restarts the agent."""
     Place.rundir, Place.port1, Place.port2, Place.restart = argv[1:5]
-    failed = 0
-    for name, func in sorted(tests.items()):
-        if name.startswith("test_") and (len(argv) < 6
-                                         or name[5:] in argv[5:]):
-            try:
-                func()
-                print("%s: ok" % name)
-            except Exception as e:
-                failed += 1
-                print("%s: FAILED: %r line %d"
-                      % (name, e, e.__traceback__.tb_next.tb_lineno))
-    sys.exit(failed != 0)
+    run_tests(tests, argv[5:] or sorted(name[5:] for name in tests
+                                        if name.startswith("test_")))

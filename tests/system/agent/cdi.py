@@ -13,8 +13,7 @@ import sys
 from pathlib import Path
 
 sys.dont_write_bytecode = True
-from commands import RPING_STATUS, scaled, wait_for  # noqa: E402
-from far import run_tests  # noqa: E402
+from commands import RPING_STATUS, run_tests, scaled, wait_for  # noqa: E402
 from verbs_peer import Peer, connect, talk    # noqa: E402
 
 PORTS = Path(os.environ["OVS_RUNDIR"], "pvrdma")

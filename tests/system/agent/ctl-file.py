@@ -12,7 +12,7 @@ import subprocess
 import sys
 
 sys.dont_write_bytecode = True
-from commands import ctl, try_ctl                       # noqa: E402
+from commands import ctl, run_tests, try_ctl  # noqa: E402
 from ctl import howto_blocks, refused, warned  # noqa: E402
 
 FULL = os.environ.get('PVRDMA_FULL') == 'yes'
@@ -219,4 +219,4 @@ def large():
 
 
 if __name__ == '__main__':
-    globals()[sys.argv[1]]()
+    run_tests(globals(), sys.argv[1:2], '')

@@ -9,7 +9,7 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 sys.dont_write_bytecode = True
-from commands import ctl, try_ctl               # noqa: E402
+from commands import ctl, run_tests, try_ctl  # noqa: E402
 from ctl import refused, warned  # noqa: E402
 
 DEFINITION = """switch-add s -- switch-add-host s h1 h2
@@ -158,4 +158,4 @@ def traffic():
 
 if __name__ == '__main__':
     warned(DEFINITION)
-    globals()[sys.argv[1]]()
+    run_tests(globals(), sys.argv[1:2], '')

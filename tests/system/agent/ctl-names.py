@@ -10,7 +10,7 @@ import sys
 import time
 
 sys.dont_write_bytecode = True
-from commands import ctl, on, try_ctl           # noqa: E402
+from commands import ctl, on, run_tests, try_ctl  # noqa: E402
 from ctl import refused, warned  # noqa: E402
 
 GROUP = 'whole port group', 'group/db', 'port/db'
@@ -171,4 +171,4 @@ def old_rows():
 
 
 if __name__ == '__main__':
-    globals()[sys.argv[1]]()
+    run_tests(globals(), sys.argv[1:2], '')

@@ -9,7 +9,7 @@ import sys
 import time
 
 sys.dont_write_bytecode = True
-from commands import ctl, scaled, try_ctl       # noqa: E402
+from commands import ctl, run_tests, scaled, try_ctl  # noqa: E402
 from ctl import libexec, refused  # noqa: E402
 
 
@@ -236,4 +236,4 @@ def vm_defaults():
 
 
 if __name__ == '__main__':
-    globals()[sys.argv[1]]()
+    run_tests(globals(), sys.argv[1:2], '')

@@ -18,9 +18,9 @@ import sys
 from pathlib import Path
 
 sys.dont_write_bytecode = True
-from commands import appctl, ctl, on, scaled, vsctl, wait_for  # noqa: E402
-from far import (  # noqa: E402
-    endpoint, path_of, peer, run_tests, rundir, stop, ud)
+from commands import (  # noqa: E402
+    appctl, ctl, on, run_tests, scaled, vsctl, wait_for)
+from far import endpoint, path_of, peer, rundir, stop, ud  # noqa: E402
 from verbs_peer import connect    # noqa: E402
 
 SANDBOX = Path(os.environ["PVRDMA_SANDBOX"])

@@ -15,8 +15,9 @@ import sys
 from pathlib import Path
 
 sys.dont_write_bytecode = True
-from commands import TIMEOUT, attempt, try_ctl, wait_for  # noqa: E402
-from far import ended, run_tests  # noqa: E402
+from commands import (  # noqa: E402
+    TIMEOUT, attempt, run_tests, try_ctl, wait_for)
+from far import ended  # noqa: E402
 
 CTL = shutil.which('pvrdma-ctl')
 PLAYED = Path(__file__).with_name('played-qemu.py')

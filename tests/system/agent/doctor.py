@@ -15,9 +15,9 @@ import sys
 from pathlib import Path
 
 sys.dont_write_bytecode = True
-from commands import attempt, ctl, on, scaled, vsctl, wait_for  # noqa: E402
-from far import (    # noqa: E402
-    ended, limit_descriptors, pid_of, run_tests, stop)
+from commands import (  # noqa: E402
+    attempt, ctl, on, run_tests, scaled, vsctl, wait_for)
+from far import ended, limit_descriptors, pid_of, stop  # noqa: E402
 
 RUNDIR = Path(os.environ["OVS_RUNDIR"])
 H1 = ("on", "h1")

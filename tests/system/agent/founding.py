@@ -8,7 +8,7 @@ import sys
 import tempfile
 from concurrent.futures import ThreadPoolExecutor
 
-from commands import TIMEOUT, attempt
+from commands import TIMEOUT, attempt, run_tests
 
 NET = '127.%d.%d.' % (3 + os.getpid() // 256 % 250, os.getpid() % 256)
 # As text, the first would sort last.
@@ -150,7 +150,7 @@ def changes():
 
 if __name__ == '__main__':
     try:
-        globals()[sys.argv[1]]()
+        run_tests(globals(), sys.argv[1:2], '')
     finally:
         wipe()
         TOP.cleanup()

@@ -17,8 +17,7 @@ import sys
 sys.dont_write_bytecode = True
 import port_client                                      # noqa: E402
 import port_messages as pm                              # noqa: E402
-from commands import appctl, vsctl, wait_for            # noqa: E402
-from far import run_tests                               # noqa: E402
+from commands import appctl, run_tests, vsctl, wait_for  # noqa: E402
 from port_messages import Guest                         # noqa: E402
 
 ALL = pm.MARKS | pm.DIRECT | pm.VM | pm.ROCE

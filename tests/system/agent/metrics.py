@@ -13,9 +13,9 @@ import sys
 from pathlib import Path
 
 sys.dont_write_bytecode = True
-from commands import on, wait_for  # noqa: E402
+from commands import on, run_tests, wait_for  # noqa: E402
 from ctl import libexec     # noqa: E402
-from far import peer, run_tests  # noqa: E402
+from far import peer  # noqa: E402
 from verbs_peer import connect, talk    # noqa: E402
 
 

@@ -13,8 +13,8 @@ import sys
 import tarfile
 from pathlib import Path
 
-from commands import attempt, on, vsctl, wait_for
-from far import peer, run_tests
+from commands import attempt, on, run_tests, vsctl, wait_for
+from far import peer
 from verbs_peer import connect, talk
 
 FILES = Path(__file__).resolve().parents[3] / 'utilities/monitoring'

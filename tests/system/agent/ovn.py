@@ -21,10 +21,10 @@ from pathlib import Path
 
 sys.dont_write_bytecode = True
 from commands import (  # noqa: E402
-    TIMEOUT, appctl, attempt, ctl, on, vsctl, wait_for)
+    TIMEOUT, appctl, attempt, ctl, on, run_tests, vsctl, wait_for)
 from ctl import howto_blocks  # noqa: E402
 from far import (  # noqa: E402
-    datagrams, ended, exact_meanwhile, peer, restart, run_tests, stop, ud,
+    datagrams, ended, exact_meanwhile, peer, restart, stop, ud,
     wait_for_traffic)
 from verbs_peer import SUCCESS, Stream, connect, talk  # noqa: E402
 

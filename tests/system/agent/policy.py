@@ -18,9 +18,9 @@ from pathlib import Path
 
 sys.dont_write_bytecode = True
 from commands import (  # noqa: E402
-    appctl, attempt, ctl, on, try_ctl, vsctl, wait_for)
-from far import (    # noqa: E402
-    datagrams, ended, path_of, peer, restart, run_tests, rundir, stop, ud)
+    appctl, attempt, ctl, on, run_tests, try_ctl, vsctl, wait_for)
+from far import (  # noqa: E402
+    datagrams, ended, path_of, peer, restart, rundir, stop, ud)
 from verbs_peer import connect, talk    # noqa: E402
 
 SANDBOX = Path(os.environ["PVRDMA_SANDBOX"])

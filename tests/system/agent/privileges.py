@@ -12,7 +12,7 @@ import socket
 import sys
 
 import trust_table
-from commands import scaled
+from commands import run_tests, scaled
 
 CHOWN, DAC_OVERRIDE, FOWNER, SETGID, SETUID, SETPCAP = 0, 1, 3, 6, 7, 8
 NET_BIND_SERVICE, NET_ADMIN, NET_RAW, SYS_CHROOT = 10, 12, 13, 18
@@ -132,4 +132,4 @@ if __name__ == '__main__':
     sys.dont_write_bytecode = True
     import far
     import verbs_peer
-    far.run_tests(globals(), sys.argv[1:])
+    run_tests(globals(), sys.argv[1:])

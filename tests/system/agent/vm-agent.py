@@ -17,8 +17,8 @@ import subprocess
 import sys
 
 sys.dont_write_bytecode = True
-from commands import on, vsctl, wait_for                        # noqa: E402
-from far import kill, restart, run_tests, rundir  # noqa: E402
+from commands import on, run_tests, vsctl, wait_for  # noqa: E402
+from far import kill, restart, rundir  # noqa: E402
 from port_client import (   # noqa: E402
     ATTRS, CHANNEL, HELLO, Endpoint, Place, packet)
 

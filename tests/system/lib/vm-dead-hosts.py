@@ -16,8 +16,8 @@ import sys
 from pathlib import Path
 
 sys.dont_write_bytecode = True
-from commands import appctl, ctl, wait_for  # noqa: E402
-from far import kill, restart, run_tests, rundir  # noqa: E402
+from commands import appctl, ctl, run_tests, wait_for  # noqa: E402
+from far import kill, restart, rundir  # noqa: E402
 from played_vm import IO  # noqa: E402
 from port_client import (  # noqa: E402
     ATTRS, HELLO, Endpoint, Place, packet)

@@ -17,9 +17,9 @@ import threading
 from pathlib import Path
 
 sys.dont_write_bytecode = True
-from commands import ctl, on, vsctl, wait_for  # noqa: E402
+from commands import ctl, on, run_tests, vsctl, wait_for  # noqa: E402
 from ctl import refused, warned  # noqa: E402
-from far import kill, restart, run_tests, rundir  # noqa: E402
+from far import kill, restart, rundir  # noqa: E402
 from port_client import ATTRS, HELLO, Endpoint, Place, packet  # noqa: E402
 
 migration = importlib.import_module('vm-migration')

@@ -11,7 +11,7 @@ import sys
 from pathlib import Path
 from xml.etree import ElementTree
 
-from commands import scaled
+from commands import run_tests, scaled
 
 URI = 'http://libvirt.org/schemas/domain/qemu/1.0'
 SAMPLE = Path(__file__).with_suffix('.xml').read_text(encoding='utf-8')
@@ -337,4 +337,4 @@ def refusals():
 
 
 if __name__ == '__main__':
-    globals()[sys.argv[1]]()
+    run_tests(globals(), sys.argv[1:2], '')

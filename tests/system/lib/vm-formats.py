@@ -20,8 +20,7 @@ from pathlib import Path
 
 sys.dont_write_bytecode = True
 import vm_samples                       # noqa: E402
-from commands import appctl, ctl, wait_for      # noqa: E402
-from far import run_tests               # noqa: E402
+from commands import appctl, ctl, run_tests, wait_for  # noqa: E402
 from played_keeper import Keeper        # noqa: E402
 from sample_guest import ADDRESS, MAC, Guest    # noqa: E402
 from sample_qemu import Qemu            # noqa: E402

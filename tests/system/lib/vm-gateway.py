@@ -18,9 +18,10 @@ from pathlib import Path
 sys.dont_write_bytecode = True
 sys.path.append(str(Path(__file__).resolve().parents[3] / 'utilities'))
 import id_tables  # noqa: E402
-from commands import appctl, ctl, on, stopped, vsctl, wait_for  # noqa: E402
+from commands import (  # noqa: E402
+    appctl, ctl, on, run_tests, stopped, vsctl, wait_for)
 from ctl import refused, warned  # noqa: E402
-from far import ended, pid_of, restart, run_tests, stop  # noqa: E402
+from far import ended, pid_of, restart, stop  # noqa: E402
 from machines import fabric  # noqa: E402
 from played_vm import IO  # noqa: E402
 from trust_table import check_family  # noqa: E402

@@ -12,8 +12,7 @@ import sys
 import time
 
 sys.dont_write_bytecode = True
-from commands import wait_for  # noqa: E402
-from far import run_tests  # noqa: E402
+from commands import run_tests, wait_for  # noqa: E402
 from played_qemu import (GET_FEATURES, LOG_ALL, RESET_DEVICE,  # noqa: E402
                          SET_FEATURES, connect)
 from played_vm import IO  # noqa: E402

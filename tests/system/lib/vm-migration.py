@@ -18,9 +18,9 @@ from pathlib import Path
 
 sys.dont_write_bytecode = True
 import id_tables  # noqa: E402
-from commands import appctl, ctl, on, wait_for  # noqa: E402
+from commands import appctl, ctl, on, run_tests, wait_for  # noqa: E402
 from ctl import refused, warned  # noqa: E402
-from far import kill, restart, run_tests  # noqa: E402
+from far import kill, restart  # noqa: E402
 from played_qemu import RESET_DEVICE, Carrier, Mover    # noqa: E402
 from played_vm import IO, Vm, exact     # noqa: E402
 

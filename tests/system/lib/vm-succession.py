@@ -15,8 +15,8 @@ import time
 from pathlib import Path
 
 sys.dont_write_bytecode = True
-from commands import on, wait_for                              # noqa: E402
-from far import ended, kill, restart, run_tests  # noqa: E402
+from commands import on, run_tests, wait_for  # noqa: E402
+from far import ended, kill, restart  # noqa: E402
 from played_vm import IO, Vm, exact     # noqa: E402
 
 ADDRESSES = {'h1p1': '10.9.0.1', 'h1p2': '10.9.0.2', 'h2p1': '10.9.0.3'}

@@ -14,8 +14,8 @@ import os
 import sys
 
 sys.dont_write_bytecode = True
-from commands import ctl, on, try_ctl, vsctl, wait_for  # noqa: E402
-from far import FLUSHED, restart, run_tests, stop   # noqa: E402
+from commands import ctl, on, run_tests, try_ctl, vsctl, wait_for  # noqa: E402
+from far import FLUSHED, restart, stop  # noqa: E402
 from refill import start_empty_database, stop_database  # noqa: E402
 from verbs_peer import (    # noqa: E402
     SUCCESS, Mix, Peer, Stream, connect, talk)

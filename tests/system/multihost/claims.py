@@ -11,8 +11,8 @@ import signal
 import sys
 
 sys.dont_write_bytecode = True
-from commands import ctl, vsctl, wait_for  # noqa: E402
-from far import beat, pid_of, run_tests  # noqa: E402
+from commands import ctl, run_tests, vsctl, wait_for  # noqa: E402
+from far import beat, pid_of  # noqa: E402
 
 GID = 'gid=\'"::ffff:10.9.0.9"\''
 

@@ -15,8 +15,8 @@ from pathlib import Path
 
 sys.dont_write_bytecode = True
 from commands import (  # noqa: E402
-    appctl, attempt, ctl, scaled, vsctl, wait_for)
-from far import beat, kill, peer, run_tests, stop  # noqa: E402
+    appctl, attempt, ctl, run_tests, scaled, vsctl, wait_for)
+from far import beat, kill, peer, stop  # noqa: E402
 
 ALIVE = {'h1': 'alive', 'h2': 'alive', 'h3': 'alive'}
 SHORT = f'--timeout={scaled(8)}'    # A quarter is the wait for an answer.

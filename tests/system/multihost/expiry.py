@@ -12,8 +12,8 @@ import sys
 from pathlib import Path
 
 sys.dont_write_bytecode = True
-from commands import appctl, on, wait_for  # noqa: E402
-from far import ended, run_tests  # noqa: E402
+from commands import appctl, on, run_tests, wait_for  # noqa: E402
+from far import ended  # noqa: E402
 
 SANDBOX = Path(os.environ['PVRDMA_SANDBOX'])
 PKI = SANDBOX / 'pki'

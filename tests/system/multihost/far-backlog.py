@@ -14,8 +14,8 @@ import struct
 import sys
 
 sys.dont_write_bytecode = True
-from commands import stopped, wait_for  # noqa: E402
-from far import endpoint, pid_of, run_tests, until  # noqa: E402
+from commands import run_tests, stopped, wait_for  # noqa: E402
+from far import endpoint, pid_of, until  # noqa: E402
 from port_client import ANSWER, BOUND, DISCONNECT, packet  # noqa: E402
 
 INIT, RTR = 1, 2

@@ -15,9 +15,8 @@ import sys
 import time
 
 sys.dont_write_bytecode = True
-from commands import on, wait_for  # noqa: E402
-from far import (    # noqa: E402
-    endpoint, limit_descriptors, pair, peer, pid_of, run_tests)
+from commands import on, run_tests, wait_for  # noqa: E402
+from far import endpoint, limit_descriptors, pair, peer, pid_of  # noqa: E402
 from held_sockets import streams_of     # noqa: E402
 from port_client import LANE, RESOLVED, resolve, skip_to, ud_qp   # noqa: E402
 from verbs_peer import connect, talk    # noqa: E402

@@ -21,10 +21,10 @@ import sys
 import time
 
 sys.dont_write_bytecode = True
-from commands import RPING_STATUS, TIMEOUT, on, scaled, wait_for  # noqa: E402
-from far import (   # noqa: E402
-    connect, datagrams, exact_meanwhile, pair, path_of, peer, pid_of,
-    run_tests, talk, ud)
+from commands import (  # noqa: E402
+    RPING_STATUS, TIMEOUT, on, run_tests, scaled, wait_for)
+from far import (  # noqa: E402
+    connect, datagrams, exact_meanwhile, pair, path_of, peer, pid_of, talk, ud)
 from impostor import (  # noqa: E402
     ADDRESS, CONTROL, DATA, GID, H1, QPN, REFUSED, Agent, become_h0, crowd_in,
     run_inside, want_h0p1)
@@ -454,6 +454,6 @@ def claim_all():
 
 if __name__ == "__main__":
     if sys.argv[1] == "--inside":
-        globals()["inside_" + sys.argv[2]]()
+        run_tests(globals(), sys.argv[2:3], "inside_")
     else:
         run_tests(globals(), sys.argv[1:])

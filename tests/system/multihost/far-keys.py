@@ -16,9 +16,9 @@ import subprocess
 import sys
 
 sys.dont_write_bytecode = True
-from commands import ctl, on, scaled, wait_for  # noqa: E402
-from far import (   # noqa: E402
-    exact_meanwhile, kill, pair, path_of, restart, run_tests, talk)
+from commands import ctl, on, run_tests, scaled, wait_for  # noqa: E402
+from far import (  # noqa: E402
+    exact_meanwhile, kill, pair, path_of, restart, talk)
 from impostor import (  # noqa: E402
     CONTROL, H1, QPN, REFUSED, Agent, crowd_in, run_inside)
 
@@ -186,6 +186,6 @@ def test_given():
 
 if __name__ == "__main__":
     if sys.argv[1] == "--inside":
-        globals()["inside_" + sys.argv[2]]()
+        run_tests(globals(), sys.argv[2:3], "inside_")
     else:
         run_tests(globals(), sys.argv[1:])

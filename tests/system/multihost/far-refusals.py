@@ -19,8 +19,9 @@ import sys
 sys.dont_write_bytecode = True
 import port_client                                      # noqa: E402
 import port_messages as pm                              # noqa: E402
-from commands import appctl, ctl, on, scaled, vsctl, wait_for   # noqa: E402
-from far import pid_of, run_tests, rundir               # noqa: E402
+from commands import (  # noqa: E402
+    appctl, ctl, on, run_tests, scaled, vsctl, wait_for)
+from far import pid_of, rundir  # noqa: E402
 from impostor import CONTROL, DATA, H1, QPN, Agent      # noqa: E402
 
 ID, OTHER_ID, GID, GROUP = '05' * 16, '06' * 16, 'fd00::99', 'ff0e::1'
@@ -251,15 +252,23 @@ def test_links():
             assert host.hear_until_end()
 
 
+def count_malformed():
+    return appctl('coverage/read-counter', 'peer_message_malformed', host='h1')
+
+
 def test_greetings():
-    for change in ({}, dict(host=None), dict(host=0), dict(version=None),
+    before = count_malformed()
+    for change in (dict(host=None), dict(host=0), dict(version=None),
                    dict(version='2'), dict(version=3)):
         hello = {name: value for name, value in {
             'version': 2, 'host': 'h0', **change}.items() if value is not None}
         with socket.create_connection((H1, CONTROL), scaled(20)) as link:
             link.sendall(json.dumps(dict(method='hello', params=[hello],
-                                         id=None)).encode())
-            assert bool(link.recv(1)) == (not change), change
+                                         id=None)).encode()
+                         + b'{"method": "want", "params": [{}], "id": null}')
+            with contextlib.suppress(ConnectionError):
+                link.makefile('rb').read()      # Until h1 hangs up.
+        assert count_malformed() == before, change
     for at in 0, 11, 15:
         with Dialogue(9) as d:
             d.host_says('wish', 'open', d.wish())

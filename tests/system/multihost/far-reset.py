@@ -14,8 +14,8 @@ import sys
 import time
 
 sys.dont_write_bytecode = True
-from commands import on, wait_for                               # noqa: E402
-from far import FULL, path_of, peer, run_tests  # noqa: E402
+from commands import on, run_tests, wait_for  # noqa: E402
+from far import FULL, path_of, peer  # noqa: E402
 from verbs_peer import SUCCESS, connect, talk                   # noqa: E402
 
 N, SIZE = 10, 64                # Messages, and their size.

@@ -16,11 +16,10 @@ import sys
 import time
 
 sys.dont_write_bytecode = True
-from commands import TIMEOUT, ctl, on, wait_for  # noqa: E402
-from far import (    # noqa: E402
+from commands import TIMEOUT, ctl, on, run_tests, wait_for  # noqa: E402
+from far import (  # noqa: E402
     FLUSHED, WITHIN_S, datagrams, ended, exact_meanwhile, kill, pair, path_of,
-    peer, pid_of, processor_time, restart, run_tests, rundir, ud,
-    wait_for_traffic)
+    peer, pid_of, processor_time, restart, rundir, ud, wait_for_traffic)
 from verbs_peer import RETRY_EXC, Stream, connect, talk     # noqa: E402
 
 

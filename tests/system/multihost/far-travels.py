@@ -18,9 +18,9 @@ import sys
 import time
 
 sys.dont_write_bytecode = True
-from commands import on, scaled, wait_for  # noqa: E402
-from far import (                                                # noqa: E402
-    channel_of, endpoint, move_port, path_of, peer, pid_of, run_tests, rundir,
+from commands import on, run_tests, scaled, wait_for  # noqa: E402
+from far import (  # noqa: E402
+    channel_of, endpoint, move_port, path_of, peer, pid_of, rundir,
     wait_for_traffic, wait_until_free)
 from port_client import DISCONNECT, packet                       # noqa: E402
 from verbs_peer import (                                         # noqa: E402

@@ -19,11 +19,11 @@ import sys
 import time
 
 sys.dont_write_bytecode = True
-from commands import ctl, on, scaled, wait_for  # noqa: E402
-from far import (    # noqa: E402
+from commands import ctl, on, run_tests, scaled, wait_for  # noqa: E402
+from far import (  # noqa: E402
     FULL, channel_of, ended, endpoint, exact_meanwhile, exact_over, kill,
     limit_descriptors, pair, path_of, peer, pid_of, processor_time, relay_of,
-    restart, run_tests, rundir, test_link_cut_for_good, wait_for_traffic)
+    restart, rundir, test_link_cut_for_good, wait_for_traffic)
 from held_sockets import sockets_of, streams_of     # noqa: E402
 from port_client import lingering       # noqa: E402
 from verbs_peer import (                                      # noqa: E402

@@ -17,7 +17,7 @@ import struct
 import sys
 
 sys.dont_write_bytecode = True
-from commands import on, wait_for                       # noqa: E402
+from commands import on, run_tests, wait_for  # noqa: E402
 from far import restart                                 # noqa: E402
 from hca_client import (                                # noqa: E402
     ASK, ASK_WINDOW, EXPECT, EXPECTED, FAILED, HCA_AGAIN, HCA_CHANNEL, HCA_KEY,
@@ -580,5 +580,4 @@ def test_ipsec():
 
 
 if __name__ == "__main__":
-    for name in sys.argv[1:]:
-        globals()["test_" + name]()
+    run_tests(globals(), sys.argv[1:])

@@ -20,7 +20,7 @@ from pathlib import Path
 sys.dont_write_bytecode = True
 sys.path.append(os.path.dirname(__file__) + '/../../../utilities')
 import id_tables                                        # noqa: E402
-from commands import attempt, on, wait_for              # noqa: E402
+from commands import attempt, on, run_tests, wait_for  # noqa: E402
 from far import restart                                 # noqa: E402
 from machines import device_hca, device_load            # noqa: E402
 
@@ -251,5 +251,4 @@ def test_families():
     assert 'verdict: tcp' in device_hca.trace(PORTS)
 
 
-for test in sys.argv[2:]:
-    globals()['test_' + test]()
+run_tests(globals(), sys.argv[2:])

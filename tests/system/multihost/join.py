@@ -16,9 +16,10 @@ import sys
 from pathlib import Path
 
 sys.dont_write_bytecode = True
-from commands import appctl, attempt, on, scaled, vsctl, wait_for  # noqa: E402
+from commands import (  # noqa: E402
+    appctl, attempt, on, run_tests, scaled, vsctl, wait_for)
 from ctl import howto_blocks                    # noqa: E402
-from far import restart, run_tests, stop        # noqa: E402
+from far import restart, stop  # noqa: E402
 from verbs_peer import Peer, connect, talk      # noqa: E402
 
 SANDBOX = Path(os.environ['PVRDMA_SANDBOX'])

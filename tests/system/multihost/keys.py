@@ -13,9 +13,8 @@ import sys
 import time
 
 sys.dont_write_bytecode = True
-from commands import attempt, on, vsctl         # noqa: E402
+from commands import attempt, on, run_tests, vsctl  # noqa: E402
 from ctl import howto_blocks                    # noqa: E402
-from far import run_tests                       # noqa: E402
 from join import PLAIN, SANDBOX, ctl            # noqa: E402
 from verbs_peer import Peer, connect, talk      # noqa: E402
 

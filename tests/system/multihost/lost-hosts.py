@@ -13,8 +13,8 @@ import time
 sys.dont_write_bytecode = True
 import network_faults as net  # noqa: E402
 from commands import (  # noqa: E402
-    appctl, ctl, on, scaled, stopped, vsctl, wait_for)
-from far import kill, metric, peer, pid_of, restart, run_tests  # noqa: E402
+    appctl, ctl, on, run_tests, scaled, stopped, vsctl, wait_for)
+from far import kill, metric, peer, pid_of, restart  # noqa: E402
 from verbs_peer import (  # noqa: E402
     RETRY_EXC, SUCCESS, Mix, connect, join, talk)
 

@@ -14,9 +14,9 @@ import shutil
 import sys
 
 sys.dont_write_bytecode = True
-from commands import attempt, ctl, on, vsctl, wait_for  # noqa: E402
+from commands import attempt, ctl, on, run_tests, vsctl, wait_for  # noqa: E402
 from ctl import howto_blocks  # noqa: E402
-from far import restart, run_tests, stop  # noqa: E402
+from far import restart, stop  # noqa: E402
 from played_qemu import Mover  # noqa: E402
 from played_vm import Vm, exact  # noqa: E402
 

@@ -76,7 +76,9 @@ def check_guest(bed):
 
     for _ in range(1500):       # The helper reads none of them.
         bed.guest.say('cm', **cm(RTU))
-    assert bed.guest.heard() == {f'cm {errno.ENOBUFS}'}
+        if found := bed.guest.heard():
+            break
+    assert found == {f'cm {errno.ENOBUFS}'}
     wait_for('the backlog', lambda: not bed.effects())
 
 

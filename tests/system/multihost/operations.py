@@ -17,9 +17,9 @@ from pathlib import Path
 sys.dont_write_bytecode = True
 from central import (   # noqa: E402
     DEFINITION, SANDBOX, agent, change, exact, peer, ports, verdict)
-from commands import ctl, on, vsctl, wait_for                   # noqa: E402
+from commands import ctl, on, run_tests, vsctl, wait_for  # noqa: E402
 from ctl import howto_blocks, libexec, refused, warned  # noqa: E402
-from far import ended, pid_of, restart, run_tests, stop   # noqa: E402
+from far import ended, pid_of, restart, stop  # noqa: E402
 from verbs_peer import Stream, connect, talk    # noqa: E402
 
 SERVERS = 'h1', 'h2', 'h3'

@@ -9,9 +9,8 @@ import sys
 
 sys.dont_write_bytecode = True
 from commands import (  # noqa: E402
-    appctl, attempt, ctl, on, try_ctl, vsctl, wait_for)
+    appctl, attempt, ctl, on, run_tests, try_ctl, vsctl, wait_for)
 from ctl import howto_blocks  # noqa: E402
-from far import run_tests  # noqa: E402
 
 IDS = {host: vsctl('get Open_vSwitch . external_ids:system-id',
                    host=host).strip('"') for host in ('h1', 'h2')}

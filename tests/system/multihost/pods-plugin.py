@@ -13,8 +13,9 @@ from unittest import TestCase, mock
 
 sys.dont_write_bytecode = True
 sys.path.append(os.environ['PVRDMA_TESTDIR'] + '/../utilities/kubernetes')
-from commands import appctl, on, scaled, vsctl, wait_for  # noqa: E402
-from far import peer, restart, run_tests, rundir, stop  # noqa: E402
+from commands import (  # noqa: E402
+    appctl, on, run_tests, scaled, vsctl, wait_for)
+from far import peer, restart, rundir, stop  # noqa: E402
 from pvrdma_kubernetes import (  # noqa: E402
     Problem, agent, files, networks, peers, ports, tenants)
 from verbs_peer import SUCCESS, Peer, connect, talk  # noqa: E402

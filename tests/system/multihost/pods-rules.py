@@ -13,8 +13,7 @@ from unittest import TestCase
 
 sys.dont_write_bytecode = True
 sys.path.append(os.environ['PVRDMA_TESTDIR'] + '/../utilities/kubernetes')
-from commands import on  # noqa: E402
-from far import run_tests  # noqa: E402
+from commands import on, run_tests  # noqa: E402
 from pvrdma_kubernetes import (  # noqa: E402
     Problem, files, keys, networks, peers, policies, settings, tenants)
 

@@ -13,9 +13,9 @@ import sys
 from pathlib import Path
 
 sys.dont_write_bytecode = True
-from commands import appctl, ctl, on, scaled, vsctl, wait_for  # noqa: E402
-from far import (  # noqa: E402
-    exact_meanwhile, peer, pid_of, restart, run_tests, rundir)
+from commands import (  # noqa: E402
+    appctl, ctl, on, run_tests, scaled, vsctl, wait_for)
+from far import exact_meanwhile, peer, pid_of, restart, rundir  # noqa: E402
 from verbs_peer import SUCCESS, connect, talk  # noqa: E402
 
 NOBODY = 65534

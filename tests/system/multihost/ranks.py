@@ -10,8 +10,8 @@ import os
 import sys
 
 sys.dont_write_bytecode = True
-from commands import appctl, ctl, vsctl  # noqa: E402
-from far import FULL, peer, run_tests  # noqa: E402
+from commands import appctl, ctl, run_tests, vsctl  # noqa: E402
+from far import FULL, peer  # noqa: E402
 from verbs_peer import Mix, connect, talk  # noqa: E402
 
 GIB = 1 << 30

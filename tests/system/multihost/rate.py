@@ -18,9 +18,8 @@ import time
 
 sys.dont_write_bytecode = True
 from commands import (  # noqa: E402
-    appctl, ctl, on, scaled, try_ctl, vsctl, wait_for)
-from far import (  # noqa: E402
-    FULL, exact_meanwhile, peer, restart, run_tests)
+    appctl, ctl, on, run_tests, scaled, try_ctl, vsctl, wait_for)
+from far import FULL, exact_meanwhile, peer, restart  # noqa: E402
 from held_sockets import streams_of  # noqa: E402
 from played_vm import Vm  # noqa: E402
 from verbs_peer import SUCCESS, connect, talk  # noqa: E402

@@ -11,9 +11,9 @@ import time
 from pathlib import Path
 
 sys.dont_write_bytecode = True
-from commands import appctl, ctl, on, try_ctl, wait_for  # noqa: E402
-from far import (  # noqa: E402
-    FULL, ended, exact_meanwhile, restart, run_tests, stop)
+from commands import (  # noqa: E402
+    appctl, ctl, on, run_tests, try_ctl, wait_for)
+from far import FULL, ended, exact_meanwhile, restart, stop  # noqa: E402
 
 SANDBOX = Path(os.environ['PVRDMA_SANDBOX'])
 LEAST_REFILL_S = 30

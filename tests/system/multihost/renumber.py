@@ -10,8 +10,9 @@ import sys
 import time
 
 sys.dont_write_bytecode = True
-from commands import appctl, ctl, on, scaled, vsctl, wait_for  # noqa: E402
-from far import peer, run_tests  # noqa: E402
+from commands import (  # noqa: E402
+    appctl, ctl, on, run_tests, scaled, vsctl, wait_for)
+from far import peer  # noqa: E402
 from played_vm import IO, Vm  # noqa: E402
 from verbs_peer import connect, talk  # noqa: E402
 

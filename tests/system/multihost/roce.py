@@ -11,9 +11,9 @@ import sys
 import threading
 from pathlib import Path
 
-from commands import ctl, on, try_ctl, vsctl, wait_for
+from commands import ctl, on, run_tests, try_ctl, vsctl, wait_for
 from ctl import refused
-from far import pid_of, restart, run_tests
+from far import pid_of, restart
 from played_vm import IO, Vm, exact
 from roce_wire import (REPLY, REQUEST, Nic, WholeWire, Wire, arp, datagram,
                        mac_of)

@@ -8,9 +8,9 @@ import struct
 import sys
 import time
 
-from commands import ctl, on, vsctl, wait_for
+from commands import ctl, on, run_tests, vsctl, wait_for
 from ctl import refused
-from far import restart, run_tests
+from far import restart
 from played_vm import Vm, exact
 from roce import (ARRAY, OWN, STRANGER, add_uplink, ask, doctor, has_channel,
                   played, plugged_nic, running, shows, state)

@@ -16,8 +16,9 @@ import time
 from pathlib import Path
 
 sys.dont_write_bytecode = True
-from commands import appctl, ctl, scaled, stopped, wait_for  # noqa: E402
-from far import metric, pid_of, relay_of, run_tests     # noqa: E402
+from commands import (  # noqa: E402
+    appctl, ctl, run_tests, scaled, stopped, wait_for)
+from far import metric, pid_of, relay_of  # noqa: E402
 from jobs import Job, Program, address_of, counter      # noqa: E402
 from jobs import define, slow_agents                    # noqa: E402
 

@@ -9,8 +9,9 @@ import sys
 
 sys.dont_write_bytecode = True
 import network_faults as net  # noqa: E402
-from commands import appctl, attempt, ctl, vsctl, wait_for  # noqa: E402
-from far import peer, restart, run_tests  # noqa: E402
+from commands import (  # noqa: E402
+    appctl, attempt, ctl, run_tests, vsctl, wait_for)
+from far import peer, restart  # noqa: E402
 from streams import configure  # noqa: E402
 from verbs_peer import connect, talk  # noqa: E402
 

@@ -13,10 +13,9 @@ import time
 
 sys.dont_write_bytecode = True
 from commands import (  # noqa: E402
-    appctl, attempt, ctl, on, scaled, stopped, vsctl, wait_for)
+    appctl, attempt, ctl, on, run_tests, scaled, stopped, vsctl, wait_for)
 from far import (  # noqa: E402
-    datagrams, metric, peer, restart, run_tests, rundir, ud, until,
-    wait_for_traffic)
+    datagrams, metric, peer, restart, rundir, ud, until, wait_for_traffic)
 from held_sockets import sockets_of  # noqa: E402
 from network_faults import rules, socket_of  # noqa: E402
 from port_client import CHANNEL, HELLO, Endpoint, Place, packet  # noqa: E402
