@@ -162,6 +162,7 @@ TESTSUITE_HELPERS = \
 	tests/system/multihost/central.py \
 	tests/system/multihost/claims.py \
 	tests/system/multihost/clocks.py \
+	tests/system/multihost/dialogue.py \
 	tests/system/multihost/expiry.py \
 	tests/system/multihost/join.py \
 	tests/system/multihost/keys.py \

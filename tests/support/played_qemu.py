@@ -25,10 +25,10 @@ def connect(path):
     return sock
 
 
-def make_log(size):
+def make_log(size, seals=fcntl.F_SEAL_SHRINK):
     fd = os.memfd_create('log', os.MFD_ALLOW_SEALING)
     os.ftruncate(fd, size)
-    fcntl.fcntl(fd, fcntl.F_ADD_SEALS, fcntl.F_SEAL_SHRINK)
+    fcntl.fcntl(fd, fcntl.F_ADD_SEALS, seals)
     return fd
 
 
@@ -98,6 +98,16 @@ class Carrier:
         self.call(SET_LOG_BASE, struct.pack('QQ', LOG_SIZE, 0), fd)
         os.close(fd)
         return self.call(SET_FEATURES, struct.pack('Q', LOG_ALL)) and log
+
+    def maps_log(self, size, offset, **seals):
+        """Does the device map this part of a file of one page?"""
+        with open(make_log(4096, **seals), 'rb') as log:
+            self.call(SET_LOG_BASE, struct.pack('QQ', size, offset),
+                      log.fileno())
+            try:
+                return fcntl.fcntl(log, fcntl.F_ADD_SEALS, fcntl.F_SEAL_WRITE)
+            except OSError:     # A mapping forbids that seal.
+                return True
 
     def end_log(self):
         self.call(SET_FEATURES, bytes(8))

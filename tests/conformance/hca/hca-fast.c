@@ -101,6 +101,10 @@ local_key(void)
     post_inv(key);
     post_rdma(WR_RDMA_WRITE, key);
     REQUIRE(!status() && status() == WC_LOC_PROT_ERR);
+
+    REQUIRE(reconnect() && !reg(&key, CONTIGUOUS));
+    post_rdma(WR_RDMA_WRITE, key ^ 1);
+    REQUIRE(status() == WC_LOC_PROT_ERR);
 }
 
 static void

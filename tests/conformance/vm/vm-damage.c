@@ -10,7 +10,9 @@
 
 #include "conformance/vm/vm-arena.h"
 #include "frontend/vm/journal/records.h"
+#include "frontend/vm/migration/image.h"
 #include "frontend/vm/net/cm-proxy.h"
+#include "frontend/vm/vm-private.h"
 #include "support/poke.h"
 
 #define DEVICE(MEMBER, VALUE) POKE(state_device, MEMBER, VALUE)
@@ -261,7 +263,71 @@ test_framing_is_checked(void)
     }
 }
 
+struct arrival_parts {
+    struct state_image image;
+    struct state_device device;
+    uint32_t missing;           /* An enum state_kind. */
+};
+#define PART(MEMBER, VALUE) POKE(arrival_parts, MEMBER, VALUE)
+
+static bool
+image_fits(struct vm_device *dev, const struct arrival_parts *parts)
+{
+    struct record_writer outer = { NULL }, inner = { NULL };
+    struct records records;
+
+    memcpy(record_add(&outer, STATE_IMAGE, parts->missing == STATE_IMAGE,
+                      sizeof parts->image),
+           &parts->image, sizeof parts->image);
+    if (parts->missing != STATE_SAVED) {
+        records_begin_saved(&inner);
+        memcpy(record_add(&inner, STATE_DEVICE, parts->missing == STATE_DEVICE,
+                          sizeof parts->device),
+               &parts->device, sizeof parts->device);
+        records_end_saved(&inner, STATE_VERSION_FIRST);
+        record_add_saved(&outer, &inner);
+    }
+
+    bool fits = !records_index(&records, outer.bytes, outer.size)
+                && state_check_image(dev, &records);
+    free(records.all);
+    free(outer.bytes);
+    return fits;
+}
+
+static void
+test_image_is_checked(void)
+{
+    static const struct poke changes[][N_POKES] = {
+        { PART(missing, 0) }, { PART(missing, STATE_IMAGE) },
+        { PART(missing, STATE_SAVED) }, { PART(missing, STATE_DEVICE) },
+        { PART(image.port[0], '?') }, { PART(image.doorbells, 0) },
+        { PART(image.port_gids[0], 0) },
+        { PART(image.port_gids[0], PORT_MSG_MAX_GIDS - 1) },
+        { PART(device.version, 21) }, { PART(device.caps.gid_types, 0) },
+        { PART(device.caps.max_qp, 1 << 25) },
+        { PART(device.caps.max_cq, 1 << 25) },
+        { PART(device.caps.max_mr, 1 << 25) },
+    };
+    struct device_attr attr;
+    struct arena r;
+
+    REQUIRE(arena_open(&r));
+    struct vm_device *dev = vm_host_device(r.vm->host);
+    device_get_attr(dev->core, &attr);
+    for (size_t i = 0; i < N_OF(changes); i++) {
+        struct arrival_parts parts = { .image.doorbells = dev->poller.mode,
+                                       .device.caps = dev->caps };
+
+        memcpy(parts.image.port, attr.port, strlen(attr.port) + 1);
+        memset(parts.image.port_gids, VM_NO_GID, VM_N_GIDS);
+        poke_all(&parts, changes[i]);
+        CHECK_ROW(i, image_fits(dev, &parts), !i);
+    }
+}
+
 const struct conf_case vm_damage_cases[] = {
+    CASE(test_image_is_checked, ON_VM | NOT_RELOADED),
     CASE(test_each_record_is_checked, ON_VM),
     CASE(test_framing_is_checked, ON_VM),
     { NULL },

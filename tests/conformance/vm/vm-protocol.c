@@ -179,6 +179,54 @@ test_client_wrong_members(void)
     REQUIRE(conf_roundtrip(&r.p));
 }
 
+/* Each of these would reset or activate the device again, if it counted. */
+static void
+test_client_misses_registers(void)
+{
+    static const struct vfc_write writes[] = {
+        { { DRV_REG_CTL, DRV_BAR_REGS, 8 }, { DRV_CTL_RESET } },
+        { { DRV_REG_CTL, VFIO_PCI_BAR0_REGION_INDEX, 4 }, { DRV_CTL_RESET } },
+        { { DRV_REG_CTL, DRV_BAR_REGS, 4 }, { DRV_CTL_ACTIVATE } },
+    };
+    uint32_t version = 1;
+    struct arena r;
+
+    REQUIRE(arena_open(&r));
+    struct vm_client *c = &r.driver->client;
+    r.driver->shared->cq_ring.n_pages = 0;
+    for (const struct vfc_write *w = writes; w < writes + N_OF(writes); w++) {
+        CU_ASSERT(!vm_client_call(c, VFC_REGION_WRITE, w,
+                                  sizeof w->access + w->access.count, NULL, 0,
+                                  NULL));
+    }
+    CU_ASSERT(!vm_client_read32(c, VFIO_PCI_BAR0_REGION_INDEX, DRV_REG_VERSION,
+                                &version) && !version);
+    REQUIRE(arena_reconnect(&r, &r.vm->pd, NULL) && conf_roundtrip(&r.p));
+}
+
+/* A message comes in two pieces, with as many descriptors as one may have. */
+static void
+test_client_descriptors_in_pieces(void)
+{
+    const struct {
+        struct vfc_header header;
+        uint32_t words[5];
+    } m = { { .command = VFC_DEVICE_SET_IRQS, .size = sizeof m } };
+    struct vm_reply answer;
+    struct arena r;
+
+    REQUIRE(arena_open(&r));
+    struct vm_client *c = &r.driver->client;
+    int fd = memfd_create("extra", MFD_CLOEXEC);
+    const int fds[] = { fd, fd, fd, fd, fd, fd, fd, fd };
+
+    CU_ASSERT(!vm_client_send(c, &m.header, sizeof m.header, fds, N_OF(fds))
+              && !vm_client_send(c, m.words, sizeof m.words, fds, N_OF(fds))
+              && vm_client_receive(c, &answer) == EBADF);
+    CU_ASSERT(conf_roundtrip(&r.p) && count_copies(fd) == 1);
+    close(fd);
+}
+
 /* The guest's RAM is the first file. */
 static void
 test_client_too_many_files(void)
@@ -393,6 +441,8 @@ const struct conf_case vm_protocol_cases[] = {
     CASE(test_client_unknown_commands, ON_VM),
     CASE(test_client_accesses_outside, ON_VM),
     CASE(test_client_wrong_members, ON_VM),
+    CASE(test_client_misses_registers, ON_VM | NOT_RELOADED),
+    CASE(test_client_descriptors_in_pieces, ON_VM | NOT_RELOADED),
     CASE(test_client_too_many_files, ON_VM | NOT_RELOADED),
     CASE(test_client_wrong_descriptors, ON_VM),
     CASE(test_client_wrong_maps, ON_VM),

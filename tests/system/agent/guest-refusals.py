@@ -22,6 +22,7 @@ from port_messages import Guest                         # noqa: E402
 
 ALL = pm.MARKS | pm.DIRECT | pm.VM | pm.ROCE
 BITS_24 = 0xffffff
+MAX_MEMBERS = 448
 NOBODY = pm.gid_of('fd00::99')
 
 
@@ -229,16 +230,42 @@ def test_others_channels():
                                       n_lanes=n)) == (n < 4)
         assert 'end' in answers(a, 'want-lane', channel=channel, n_lanes=5)
 
+    for port in 'p1', 'p2':
+        port_client.set_options(port, max_rate='1G')
+        check_channel('direct-share', None, fds=SEALED)
+        vsctl(f'remove Interface {port} options max-rate')
+
     pin_path('tcp')
     check_channel('marks', 'marks')
     check_receiver('marks', 3000)
     check_channel('direct-share', None, fds=SEALED)
     check_channel('broken', 'stream')
+    check_channel('broken', 'revoke', error=errno.EFAULT)
     check_channel('transport', None, op=6)
     with connected() as (a, b, channel):
         assert answers(a, 'broken', channel=channel) == {'stream'}
         assert not answers(a, 'broken', channel=channel)
         assert 'end' in answers(a, 'broken', channel=channel, lane=4)
+
+
+def test_floods():
+    def ask_often():
+        for _ in range(65):     # They wait for somebody to listen.
+            guest.say('cm', own_gid=guest.address, gid=guest.address)
+        return guest.heard()
+
+    with Guest('p1') as guest:
+        assert f'cm {errno.ENOBUFS}' in ask_often() | ask_often()
+
+    port_client.set_options('p3', max_sessions=500, max_channels=2000,
+                            max_shm='64G')
+    with contextlib.ExitStack() as stack:
+        for _ in range(MAX_MEMBERS + 1):
+            guest = stack.enter_context(Guest('p3', qp_type=4))
+            answers(guest, 'attach')
+        guest.say('resolve', qpn=guest.qpn, gid=b'\xff', peer_qpn=BITS_24)
+        wait_for('the members', lambda: 'members' in guest.heard())
+        assert guest.word('members', 4) == MAX_MEMBERS, guest.last['members']
 
 
 def test_claims():

@@ -550,7 +550,11 @@ def test_cold_start():
         guest.spare.boot('initiator')
         wait_until_on('h2', guest.port)
         with exact(guest.spare, target):
-            Carrier(guest.spare.socket).vhost.send(b'\xff' * 12)
+            carrier = Carrier(guest.spare.socket)
+            assert carrier.maps_log(4096, 0)
+            assert not (carrier.maps_log(4097, 0) or carrier.maps_log(1, 4096)
+                        or carrier.maps_log(4096, 0, seals=0))
+            carrier.vhost.send(b'\xff' * 12)
             wait_for('a complaint', lambda: 'malformed' in guest.spare.log())
 
 

@@ -5,26 +5,25 @@ or about something else, and from a third host.  The right message follows.
 
 usage: far-refusals.py TEST...
 
-Runs in the network of h2, and plays two hosts for h1: h0, which drives their
-channels, and h9, whose channels h1 drives.
+Runs in the network of h2.
 """
 import contextlib
 import errno
 import json
 import secrets
 import socket
-import struct
 import sys
 
 sys.dont_write_bytecode = True
 import port_client                                      # noqa: E402
 import port_messages as pm                              # noqa: E402
-from commands import (  # noqa: E402
-    appctl, ctl, on, run_tests, scaled, vsctl, wait_for)
-from far import pid_of, rundir  # noqa: E402
-from impostor import CONTROL, DATA, H1, QPN, Agent      # noqa: E402
+from commands import appctl, run_tests, scaled, vsctl, wait_for  # noqa: E402
+from dialogue import (                                  # noqa: E402
+    ANSWER, GID, ID, OTHER_ID, Dialogue, Host, add_host, flip)
+from far import pid_of, rundir                          # noqa: E402
+from impostor import CONTROL, H1, QPN                   # noqa: E402
 
-ID, OTHER_ID, GID, GROUP = '05' * 16, '06' * 16, 'fd00::99', 'ff0e::1'
+GROUP = 'ff0e::1'
 BITS_24, BITS_32 = (1 << 24) - 1, (1 << 32) - 1
 NOT_ID = ID[2:], ID + '00', 'x' + ID[1:]
 
@@ -70,147 +69,7 @@ FORMS = {
 }
 UPLINK = dict(path='hca', hca_gid='::ffff:10.9.0.2', hca_lid=0, hca_mtu=1024)
 WRONG_UPLINK = dict(hca_gid=None, hca_lid=1 << 16, hca_mtu=(1000, 128, 8192))
-ANSWER = b'PVRDMAST' + bytes(8)
 END = dict(gid=GID, lid=0, qpn=1, bulk_qpn=2, psn=3, mtu=1024)
-
-
-def flip(data, at):
-    return data[:at] + bytes([data[at] ^ 1]) + data[at + 1:]
-
-
-class Host(Agent):
-    def __init__(self, number):
-        super().__init__(f'h{number}')
-        self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        self.ip, self.gid = f'10.1.0.5{number}', f'fd00::5{number}'
-        self.end = dict(switch='dvs0', port=f'h{number}p1', gid=self.gid,
-                        session=ID)
-        self.last = {}
-
-    def heard(self):
-        """Returns the methods that h1 has sent since the last call."""
-        methods = set()
-        self.say('resolve', **self.end, qpn=0, peer_qpn=0, peer_gid='::')
-        for method, params in iter(self.hear, None):
-            if params.get('peer_gid') == '::':
-                return methods
-            methods.add('resolved' if 'target' in params else 'unresolved'
-                        if method == 'resolved' else method)
-            self.last[method] = params
-        raise AssertionError('h1 has hung up')
-
-
-class Dialogue(contextlib.ExitStack):
-    """Between a new guest of h1 and a host.  What the guest hears is named
-    "guest NAME"."""
-
-    def __init__(self, number, flags=0, port='h1p1', **hello):
-        super().__init__()
-        self.host, self.third = Host(number), Host(9 - number)
-        self.guest = self.enter_context(pm.Guest(port, flags | pm.MARKS,
-                                                 **hello))
-        self.other = self.enter_context(pm.Guest(port, flags | pm.MARKS))
-        self.gid = socket.inet_ntop(socket.AF_INET6, self.guest.address)
-        self.peer = dict(gid=pm.gid_of(self.host.gid), peer_qpn=QPN,
-                         qpn=self.guest.qpn)
-        self.qpns = dict(qpn=QPN, peer_qpn=self.guest.qpn)
-        self.effects()
-
-    def effects(self):
-        found = set()
-        for _ in range(2):
-            assert 'end' not in self.other.heard()
-            found |= self.host.heard() | self.third.heard()
-            found |= {f'guest {name}' for name in self.guest.heard()}
-        return found
-
-    def try_all(self, right, wrong, name, effect, valid, changes):
-        """Only 'valid', from the 'right' sender, has 'effect'."""
-        trials = [(right, {member: value}) for member,
-                  values in changes.items()
-                  for value in (values if isinstance(values, tuple)
-                                else [values])]
-        for sender, change in [(wrong, {})] * bool(wrong) + trials:
-            sender.say(name, **{**valid, **change})
-            assert effect not in self.effects(), (name, change)
-        right.say(name, **valid)
-        wait_for(f'{effect} after {name}', lambda: effect in self.effects(),
-                 10)
-
-    def host_says(self, method, effect, valid, **changes):
-        self.try_all(self.host, self.third, method, effect, valid, changes)
-
-    def guest_says(self, name, effect, valid, **changes):
-        self.try_all(self.guest, 'channel' in valid and self.other, name,
-                     effect, valid, changes)
-
-    def in_vain(self, method, *parts, **params):
-        for part in parts:
-            params = {**part, **params}
-        self.host.say(method, **params)
-        assert not (found := self.effects() - {'guest answer'}), (method,
-                                                                  found)
-
-    def ends(self, asked):
-        return dict(switch='dvs0', from_port=self.host.end['port'],
-                    from_session=ID, from_gid=self.host.gid, to_gid=self.gid,
-                    to_session=self.host.last[asked]['session'])
-
-    def wrong_ends(self):
-        return dict(switch='dvs1', from_port=self.third.end['port'],
-                    from_gid=(GID, self.third.gid), to_session=OTHER_ID)
-
-    def wish(self, **more):
-        self.guest_says('connect', 'wish', self.peer)
-        return dict(self.host.end, **self.qpns, peer_gid=self.gid, qp_type=2,
-                    **more)
-
-    def opening(self, **more):
-        self.channel = dict(channel=secrets.token_hex(16))
-        return dict(self.ends('wish'), **self.channel, lane=0, generation=0,
-                    **more)
-
-    def dial(self, *wrong_bytes):
-        hello = struct.pack('!8sHHI16s16s16x', b'PVRDMAST', 1, 4, 0, *(
-            bytes.fromhex(self.host.last['opened'][member])
-            for member in ('ticket', 'channel')))
-        for data in *(flip(hello, at) for at in wrong_bytes), hello:
-            stream = self.enter_context(socket.create_connection(
-                (H1, DATA), scaled(20), (self.host.ip, 0)))
-            stream.sendall(data)
-            assert bool(stream.recv(16)) == (data == hello), data
-        wait_for('the stream', lambda: 'guest channel' in self.effects())
-
-    def opened(self, **more):
-        asked = self.host.last['open']
-        self.channel = dict(channel=asked['channel'])
-        return dict(self.channel, lane=0, generation=asked['generation'],
-                    **more)
-
-    def accept(self, answer=ANSWER, **changes):
-        """h1 dials only for the right "opened"."""
-        valid = self.opened(ticket=ID)
-        with socket.create_server((self.host.ip, DATA)) as server:
-            for member, value in changes.items():
-                self.in_vain('opened', valid,
-                             **{'ticket': OTHER_ID, member: value})
-            self.host.say('opened', **valid)
-            server.settimeout(scaled(20))
-            stream = self.enter_context(server.accept()[0])
-        assert bytes.fromhex(ID) in stream.recv(64, socket.MSG_WAITALL)
-        stream.sendall(answer)
-        if answer == ANSWER:
-            wait_for('the stream', lambda: 'guest channel' in self.effects())
-        else:
-            assert 'guest channel' not in self.effects()
-
-    def bind(self, method, **changes):
-        self.pair = dict(self.channel, **self.qpns)
-        self.wrong_pair = dict(channel=OTHER_ID, qpn=QPN + 1,
-                               peer_qpn=self.other.qpn)
-        self.host_says(method, 'guest bound', self.pair, **self.wrong_pair,
-                       **changes)
-        self.own = dict(channel=self.guest.word('bound', 2))
 
 
 def test_forms():
@@ -349,6 +208,75 @@ def test_driving():
                     from_session=ID, **d.wrong_ends())
 
 
+def test_third_channel():
+    """A host has a channel to the guest, and binds another's peer to it."""
+    with Dialogue(0) as d:
+        d.host.say('wish', **d.wish())
+        d.third.last['wish'] = d.host.last['wish']
+        d.host, d.third = d.third, d.host
+        d.host_says('want', 'open', d.ends('wish'))
+        d.accept()
+        for method in 'bind', 'bound':
+            d.host.say(method, **d.channel, **d.qpns)
+            assert 'guest bound' not in d.effects()
+
+
+def test_shares():
+    """Other hosts get half of a port's channels, and then only those that
+    the guest waits for."""
+    def is_opened(session=None, host=None):
+        host = host or d.host
+        host.say('open', **d.opening(
+            from_session=session or secrets.token_hex(16),
+            from_port=host.end['port'], from_gid=host.gid))
+        return 'opened' in d.effects()
+
+    def wish_more():
+        d.guest_says('connect', 'wish', dict(d.peer, qpn=d.guest.add_qp()))
+
+    with Dialogue(0, port='h1p2') as d:
+        d.wish()
+        assert is_opened(ID) and is_opened() and is_opened()
+        d.third.say('want', **dict(d.ends('wish'), from_port='h9p1',
+                                   from_gid=d.third.gid))
+        assert d.effects() == {'unwanted'}
+        assert not is_opened(ID) and not is_opened(host=d.third)
+        assert is_opened() and not is_opened()
+
+        d.guest_says('resolve', 'resolve', dict(d.peer, qpn=d.guest.add_qp(4)))
+        assert not is_opened('00' * 16)
+        d.host_says('resolved', 'want',
+                    dict(d.host.last['resolve'], target=OTHER_ID))
+        assert not is_opened() and not is_opened(OTHER_ID, d.third)
+        assert is_opened(OTHER_ID)
+        for has_room in True, False:
+            wish_more()
+            assert is_opened() == has_room
+
+
+def fall_behind(d):
+    for _ in range(500):
+        d.host.say('marks', **d.channel, count=1, marks='00' * 12)
+
+
+def test_backlogs():
+    """A guest that reads nothing gets no lanes that it does not use."""
+    with Dialogue(0) as d:
+        d.wish()
+        d.host_says('open', 'opened', opening := d.opening())
+        d.dial()
+        fall_behind(d)
+        d.host.say('open', **dict(opening, lane=1))
+        assert d.host.heard() & {'later', 'opened'} == {'later'}
+    with Dialogue(9) as d:
+        d.wish()
+        d.host_says('want', 'open', d.ends('wish'))
+        d.accept()
+        fall_behind(d)
+        d.host.say('want-lane', **d.channel, lanes=1)
+        assert 'open' not in d.host.heard() | d.host.heard()
+
+
 def test_direct():
     """The guest is told to connect only to its peer, on a high port."""
     offer = dict(address='::ffff:10.1.0.59', tcp_port=1024, greeting=2 * ID,
@@ -417,6 +345,15 @@ def test_cm():
                     dict(d.host.last['cm'], error=errno.EIO), gid=GID,
                     endpoint=OTHER_ID, peer_gid=d.third.gid, data='00')
 
+        # The agent notes 2,048 partners, of whose end the guest then hears.
+        for n in range(1, 2049):
+            d.host.say('cm', **dict(request, endpoint=f'{n:032x}'))
+            if not n % 256:
+                d.effects()
+        d.host_says('cm', 'guest cm',
+                    dict(request, gone=True, endpoint=f'{2047:032x}'),
+                    endpoint=f'{2048:032x}')
+
 
 def add_uplinks():
     vsctl('--may-exist add-port dvs0 u1 -- set Interface u1 type=hca '
@@ -454,6 +391,12 @@ def test_offload():
         d.in_vain('opened', d.channel, UPLINK, lane=0)
         d.guest.say('want-lane', **d.own)
         assert not d.effects()
+        d.host.say('open', **d.channel, **d.ends('wish'), **UPLINK, lane=0,
+                   generation=0)
+        assert d.effects() == {'opened'}
+        d.host_says('open', 'guest hca-channel',
+                    d.opening(**UPLINK, from_session=OTHER_ID))
+        d.in_vain('hca-qp', d.channel, d.qpns, made)
     with Dialogue(9, pm.HCA, high=1) as d:
         d.host_says('wish', 'open', d.wish(hca=True))
         d.in_vain('hca-key', d.opened(), op=1, rkey=0, hca_rkey=0, error=0,
@@ -486,6 +429,9 @@ def test_transport():
                             dict(attempt, error=errno.ECANCELED), attempt=6,
                             lane=1)
                 d.in_vain('transport-end', attempt, error=errno.ECANCELED)
+                fall_behind(d)
+                d.host.say('transport-open', **attempt, **END)
+                assert 'transport-end' in d.host.heard()
     with Dialogue(9, pm.HCA | pm.RATE) as d:
         d.host_says('wish', 'open', d.wish(transport=True))
         d.accept()
@@ -500,23 +446,9 @@ def test_transport():
                     lane=1, mtu=1000)
 
 
-def add_host(n):
-    port = f'switch=dvs0 port=h{n}p1 host=h{n} claimed_at=1'
-    on('', *f'ip address add 10.1.0.5{n}/24 dev eth0'.split())
-    ctl(*f"""-- create Host name=h{n} encap_ip="10.1.0.5{n}" encap_port={DATA}
-        features:paths=hca -- create Uplink switch=dvs0 host=h{n} state=up
-        name=u port=1 mtu=1024 gid="::ffff:10.9.0.2" link_layer=ethernet
-        -- create Port switch=dvs0 name=h{n}p1 namespace=5{n}
-        -- create Port_Binding {port} up=true hw_version=18 ids=namespace
-        options:hca=trusted
-        -- create Port_Gid {port} gid="fd00::5{n}" type=rocev2""".split())
-    wait_for('the port', lambda: f'belongs to h{n}p1' in appctl(
-        'pvrdma/trace', 'h1p1', f'fd00::5{n}', host='h1'))
-
-
 port_client.Place.rundir = rundir('h1')
 vsctl('set Interface h1p1 options:trust=host -- remove Interface h1p2 options '
-      'trust', host='h1')
+      'trust -- set Interface h1p2 options:max-channels=6', host='h1')
 add_host(0)
 add_host(9)
 run_tests(globals(), sys.argv[1:])

@@ -11,13 +11,13 @@ import sys
 sys.dont_write_bytecode = True
 import port_client                                      # noqa: E402
 import port_messages as pm                              # noqa: E402
-from commands import scaled, wait_for                   # noqa: E402
+from commands import ctl, scaled, vsctl, wait_for       # noqa: E402
 
 REQ, REP, RTU, REJ = 1, 2, 3, 4
 REVOKE, CM, LISTENED = 6, 7, 8
 OWN, ARRAY, STRANGER = map(pm.gid_of, ('10.9.0.17', '10.9.0.50', '10.9.0.51'))
 NATIVE = b'\xff' * 16
-QPN, VIRTUAL = 0x1234, 1
+QPN, VIRTUAL, FOLLOWS = 0x1234, 1, 32
 KIND_AT = 105                   # In a packet of the helper.
 
 
@@ -82,6 +82,18 @@ def check_guest(bed):
     wait_for('the backlog', lambda: not bed.effects())
 
 
+def test_gateway():
+    """Only a VM's device is sent to a gateway, and only if it can follow."""
+    ctl('--wait=hosts native-add dvs0 10.9.0.51 protocol=nvme')
+    port_client.set_options('p2', ip='10.9.0.18')
+    valid = dict(own_gid=pm.gid_of('10.9.0.18'), gid=STRANGER, flags=FOLLOWS)
+    for flags, change in ((0, {}), (pm.VM, dict(flags=0)),
+                          (pm.VM, dict(service=0x1111000))):
+        with pm.Guest('p2', flags) as guest:
+            guest.say('cm', **cm(REQ, **{**valid, **change}))
+            assert guest.heard() == {f'cm {errno.EOPNOTSUPP}'}, change
+
+
 def test_refusals():
     bed = Bed()
     for values, found in ((dict(service=1), set()), (dict(own=b'2'), set()),
@@ -92,6 +104,11 @@ def test_refusals():
         assert bed.helper_says(CM, cm(REQ, gid=gid)) == {(CM, REQ)}
     assert bed.helper_says(CM, cm(REQ, own=b'')) == {'cm'}
     check_guest(bed)
+
+    # The endpoint stays native, but the port may not reach it.
+    vsctl('set Interface p1 other_config:pvrdma-allowed-peers=10.9.0.99')
+    wait_for('the refusal',
+             lambda: bed.helper_says(CM, cm(REQ, own=b'')) == {(CM, REQ)})
     assert 'helper ends' in bed.helper_says(CM, cm(REQ), version=2)
 
 

@@ -234,6 +234,7 @@ def test_forgery():
         assert req[24 + 95] >> 3 == 22
 
         good = datagram(ARRAY, OWN, req)
+        wire.send(datagram(ARRAY, OWN, req, source_qpn=2))
         for frame, counter in (
                 (good[:-1] + bytes([good[-1] ^ 1]), 'rx_bad_icrc'),
                 (good[:-8], 'rx_malformed'),

@@ -28,14 +28,14 @@ def arp(operation, sender, target, mac=None):
             + (to or bytes(6)) + socket.inet_aton(target) + bytes(18))
 
 
-def datagram(source, target, payload, qkey=GSI_QKEY):
-    """Returns a RoCEv2 packet from QP 1 to QP 1."""
+def datagram(source, target, payload, qkey=GSI_QKEY, source_qpn=1):
+    """Returns a RoCEv2 packet to QP 1."""
     def headers(tos, ttl, ip_sum, udp_sum, reserved):
         return struct.pack(
             '!BBHHHBBH4s4s4HBBHB3s3I', 0x45, tos, 52 + len(payload), 0, 0x4000,
             ttl, 17, ip_sum, *map(socket.inet_aton, (source, target)),
             49152, 4791, 32 + len(payload), udp_sum,
-            0x64, 0, 0xffff, reserved, b'\0\0\1', 0, qkey, 1)
+            0x64, 0, 0xffff, reserved, b'\0\0\1', 0, qkey, source_qpn)
 
     ip_sum = -sum(struct.unpack('!10H', headers(0, 64, 0, 0, 0)[:20])) % 0xffff
     icrc = zlib.crc32(b'\xff' * 8 + headers(255, 255, 0xffff, 0xffff, 255)

@@ -340,11 +340,16 @@ def test_strangers():
     """Neither a wrong ticket nor a wrong proof makes a stream."""
     server = listener(('10.1.0.2', PORTS[1]))
     stranger, dialer = socket_of('h1'), socket_of('h1')
+    silent = [socket_of('h1') for _ in range(10)]   # One more than may wait.
     with played_pair() as (a, b):
         b.give(lambda: server)
         connected(stranger, server).send(bytes(32))
         b.give(lambda: server.accept()[0])
         assert stranger.recv(32) == b''
+        for caller in silent:
+            connected(caller, server)
+            b.give(lambda: server.accept()[0]).close()
+        assert silent[0].recv(32) == b''
         a.give(lambda: connected(dialer, server))
         b.give(lambda: server.accept()[0])
         assert a.family() == b.family() == socket.AF_INET

@@ -568,7 +568,15 @@ test_moves_check_questions(void)
     atomic_store(&qp->state, QPS_SQE);
     CU_ASSERT(!forge(CHAN_OP_MOVE_ASK, 50, none));
     atomic_store(&qp->state, QPS_RTS);
-    CU_ASSERT(forge(CHAN_OP_MOVE_ASK, 51, none) == 1);
+
+    /* The target has lost its stream. */
+    struct lane *target = ends[1].channel->lanes[1];
+    struct transport_lane *transport = target->transport;
+    target->transport = NULL;
+    CU_ASSERT(!forge(CHAN_OP_MOVE_ASK, 51, none)
+              && qp_move(qp)->state == QP_MOVE_NONE);
+    target->transport = transport;
+    CU_ASSERT(forge(CHAN_OP_MOVE_ASK, 52, none) == 1);
     close_bed();
 }
 

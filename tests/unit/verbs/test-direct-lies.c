@@ -5,6 +5,10 @@
 /* A direct copy with a valid entry of its peer's table, and with one wrong
  * member. */
 
+#include <fcntl.h>
+
+#include "direct/direct.h"
+#include "path/channel.h"
 #include "support/cunit-run.h"
 #include "support/direct-link.h"
 #include "support/poke.h"
@@ -116,11 +120,55 @@ test_direct_checks_each_member(void)
     }
 }
 
+/* An access beyond the end of a file would raise SIGBUS. */
+static void
+test_direct_checks_files(void)
+{
+    enum { SEAL = F_SEAL_SHRINK, SLOT = DIRECT_FIRST_FILE + 1 };
+    static const struct {
+        uint32_t channel, slot, serial;
+        int seals;
+        off_t size;
+    } rows[] = {
+        { 1, SLOT, 20, SEAL, 1 },
+        { 1, SLOT, 21, 0, 1 },
+        { 1, SLOT, 0, SEAL, 1 },
+        { 2, SLOT, 22, SEAL, 1 },
+        { 1, DIRECT_N_SLOTS, 23, SEAL, 1 },
+        { 1, DIRECT_SLOT_USERS, 24, SEAL, sizeof(struct direct_users) - 1 },
+        { 1, DIRECT_SLOT_TABLE, 25, SEAL, sizeof(struct direct_table) - 1 },
+    };
+    static struct channel channel = { .id = 1 };
+    static struct direct_device direct;
+
+    device.direct = &direct;
+    the_link.channel = &channel;
+    list_init(&direct.links);
+    list_push_back(&direct.links, &the_link.node);
+    list_init(&device.channels);
+    list_push_back(&device.channels, &channel.node);
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        int fd = memfd_create("peer", MFD_ALLOW_SEALING);
+
+        CU_ASSERT(!ftruncate(fd, rows[i].size)
+                  && !fcntl(fd, F_ADD_SEALS, rows[i].seals));
+        direct_handle(&device, &(struct port_msg_direct) {
+            .channel = rows[i].channel, .slot = rows[i].slot,
+            .serial = rows[i].serial }, dup(fd));
+
+        /* A mapping forbids this seal. */
+        CHECK_ROW(i, !fcntl(fd, F_ADD_SEALS, F_SEAL_WRITE), i > 0);
+        close(fd);
+    }
+}
+
 int
 main(void)
 {
     CU_initialize_registry();
-    CU_ADD_TEST(CU_add_suite("direct-lies", NULL, NULL),
-                test_direct_checks_each_member);
+
+    CU_pSuite suite = CU_add_suite("direct-lies", NULL, NULL);
+    CU_ADD_TEST(suite, test_direct_checks_each_member);
+    CU_ADD_TEST(suite, test_direct_checks_files);
     return cunit_run();
 }

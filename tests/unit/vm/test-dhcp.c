@@ -87,7 +87,7 @@ test_dhcp_request(void)
     CU_ASSERT(ask(&lease) && HAS(OPTIONS, 53, 1, 5));
     CU_ASSERT(HAS(CIADDR, 0, 0, 0, 0, 10, 1, 2, 5));
 
-    make(BYTES(53, 1, 3, 50, 4, 10, 1, 2, 6));
+    make(BYTES(53, 1, 3, 50, 4, 10, 1, 2, 6, 50, 5, 10, 1, 2, 5, 0));
     CU_ASSERT(ask(&lease) && HAS(OPTIONS, 53, 1, 6, 54, 4, 10, 1, 2, 0, 255));
     CU_ASSERT(HAS(DST, 255, 255, 255, 255) && HAS(YIADDR, 0, 0, 0, 0));
 }

@@ -1,0 +1,168 @@
+# SPDX-License-Identifier: Apache-2.0
+# Copyright (c) 2026 The ovs-pvrdma authors.
+"""Plays two hosts for h1, from the network of h2: h0, which drives their
+channels, and h9, whose channels h1 drives."""
+import contextlib
+import secrets
+import socket
+import struct
+
+import port_messages as pm
+from commands import appctl, ctl, on, scaled, wait_for
+from impostor import DATA, H1, QPN, Agent
+
+ID, OTHER_ID, GID = '05' * 16, '06' * 16, 'fd00::99'
+ANSWER = b'PVRDMAST' + bytes(8)
+
+
+def flip(data, at):
+    return data[:at] + bytes([data[at] ^ 1]) + data[at + 1:]
+
+
+class Host(Agent):
+    def __init__(self, number):
+        super().__init__(f'h{number}')
+        self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        self.ip, self.gid = f'10.1.0.5{number}', f'fd00::5{number}'
+        self.end = dict(switch='dvs0', port=f'h{number}p1', gid=self.gid,
+                        session=ID)
+        self.last = {}
+
+    def heard(self):
+        """Returns the methods that h1 has sent since the last call."""
+        methods = set()
+        self.say('resolve', **self.end, qpn=0, peer_qpn=0, peer_gid='::')
+        for method, params in iter(self.hear, None):
+            if params.get('peer_gid') == '::':
+                return methods
+            methods.add('resolved' if 'target' in params else 'unresolved'
+                        if method == 'resolved' else method)
+            self.last[method] = params
+        raise AssertionError('h1 has hung up')
+
+
+class Dialogue(contextlib.ExitStack):
+    """Between a new guest of h1 and a host.  What the guest hears is named
+    "guest NAME"."""
+
+    def __init__(self, number, flags=0, port='h1p1', **hello):
+        super().__init__()
+        self.host, self.third = Host(number), Host(9 - number)
+        self.guest = self.enter_context(pm.Guest(port, flags | pm.MARKS,
+                                                 **hello))
+        self.other = self.enter_context(pm.Guest(port, flags | pm.MARKS))
+        self.gid = socket.inet_ntop(socket.AF_INET6, self.guest.address)
+        self.peer = dict(gid=pm.gid_of(self.host.gid), peer_qpn=QPN,
+                         qpn=self.guest.qpn)
+        self.qpns = dict(qpn=QPN, peer_qpn=self.guest.qpn)
+        self.effects()
+
+    def effects(self):
+        found = set()
+        for _ in range(2):
+            assert 'end' not in self.other.heard()
+            found |= self.host.heard() | self.third.heard()
+            found |= {f'guest {name}' for name in self.guest.heard()}
+        return found
+
+    def try_all(self, right, wrong, name, effect, valid, changes):
+        """Only 'valid', from the 'right' sender, has 'effect'."""
+        trials = [(right, {member: value}) for member,
+                  values in changes.items()
+                  for value in (values if isinstance(values, tuple)
+                                else [values])]
+        for sender, change in [(wrong, {})] * bool(wrong) + trials:
+            sender.say(name, **{**valid, **change})
+            assert effect not in self.effects(), (name, change)
+        right.say(name, **valid)
+        wait_for(f'{effect} after {name}', lambda: effect in self.effects(),
+                 10)
+
+    def host_says(self, method, effect, valid, **changes):
+        self.try_all(self.host, self.third, method, effect, valid, changes)
+
+    def guest_says(self, name, effect, valid, **changes):
+        self.try_all(self.guest, 'channel' in valid and self.other, name,
+                     effect, valid, changes)
+
+    def in_vain(self, method, *parts, **params):
+        for part in parts:
+            params = {**part, **params}
+        self.host.say(method, **params)
+        assert not (found := self.effects() - {'guest answer'}), (method,
+                                                                  found)
+
+    def ends(self, asked):
+        return dict(switch='dvs0', from_port=self.host.end['port'],
+                    from_session=ID, from_gid=self.host.gid, to_gid=self.gid,
+                    to_session=self.host.last[asked]['session'])
+
+    def wrong_ends(self):
+        return dict(switch='dvs1', from_port=self.third.end['port'],
+                    from_gid=(GID, self.third.gid), to_session=OTHER_ID)
+
+    def wish(self, **more):
+        self.guest_says('connect', 'wish', self.peer)
+        return dict(self.host.end, **self.qpns, peer_gid=self.gid, qp_type=2,
+                    **more)
+
+    def opening(self, **more):
+        self.channel = dict(channel=secrets.token_hex(16))
+        return dict(self.ends('wish'), **self.channel, lane=0, generation=0,
+                    **more)
+
+    def dial(self, *wrong_bytes):
+        hello = struct.pack('!8sHHI16s16s16x', b'PVRDMAST', 1, 4, 0, *(
+            bytes.fromhex(self.host.last['opened'][member])
+            for member in ('ticket', 'channel')))
+        for data in *(flip(hello, at) for at in wrong_bytes), hello:
+            stream = self.enter_context(socket.create_connection(
+                (H1, DATA), scaled(20), (self.host.ip, 0)))
+            stream.sendall(data)
+            assert bool(stream.recv(16)) == (data == hello), data
+        wait_for('the stream', lambda: 'guest channel' in self.effects())
+
+    def opened(self, **more):
+        asked = self.host.last['open']
+        self.channel = dict(channel=asked['channel'])
+        return dict(self.channel, lane=0, generation=asked['generation'],
+                    **more)
+
+    def accept(self, answer=ANSWER, **changes):
+        """h1 dials only for the right "opened"."""
+        valid = self.opened(ticket=ID)
+        with socket.create_server((self.host.ip, DATA)) as server:
+            for member, value in changes.items():
+                self.in_vain('opened', valid,
+                             **{'ticket': OTHER_ID, member: value})
+            self.host.say('opened', **valid)
+            server.settimeout(scaled(20))
+            stream = self.enter_context(server.accept()[0])
+        assert bytes.fromhex(ID) in stream.recv(64, socket.MSG_WAITALL)
+        stream.sendall(answer)
+        if answer == ANSWER:
+            wait_for('the stream', lambda: 'guest channel' in self.effects())
+        else:
+            assert 'guest channel' not in self.effects()
+
+    def bind(self, method, **changes):
+        self.pair = dict(self.channel, **self.qpns)
+        self.wrong_pair = dict(channel=OTHER_ID, qpn=QPN + 1,
+                               peer_qpn=self.other.qpn)
+        self.host_says(method, 'guest bound', self.pair, **self.wrong_pair,
+                       **changes)
+        self.own = dict(channel=self.guest.word('bound', 2))
+
+
+def add_host(n):
+    port = f'switch=dvs0 port=h{n}p1 host=h{n} claimed_at=1'
+    on('', *f'ip address add 10.1.0.5{n}/24 dev eth0'.split())
+    ctl(*f"""-- create Host name=h{n} encap_ip="10.1.0.5{n}" encap_port={DATA}
+        features:paths=hca -- create Uplink switch=dvs0 host=h{n} state=up
+        name=u port=1 mtu=1024 gid="::ffff:10.9.0.2" link_layer=ethernet
+        -- create Port switch=dvs0 name=h{n}p1 namespace=5{n}
+        -- create Port_Binding {port} up=true hw_version=18 ids=namespace
+        options:hca=trusted
+        -- create Port_Gid {port} gid="fd00::5{n}" type=rocev2""".split())
+    wait_for('the port', lambda: f'belongs to h{n}p1' in appctl(
+        'pvrdma/trace', 'h1p1', f'fd00::5{n}', host='h1'))
