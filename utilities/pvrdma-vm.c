@@ -89,6 +89,8 @@ static const char usage_text[] =
     "  --migratable         with --print: the VM can be migrated and saved\n"
     "  --domain FILE|-      with --print libvirt: print this domain with the\n"
     "                       device added; with proxmox: the VM's ID.conf\n"
+    "  --brief              with --domain: tag losses and refusals for scripts"
+    "\n"
     "\n"
     "  -h, --help           this text\n"
     "  -V, --version        version\n"
@@ -119,6 +121,7 @@ static struct {
     const char *mac;            /* --mac, or NULL. */
     bool migratable;            /* --migratable. */
     const char *domain;         /* --domain, or NULL. */
+    bool brief;                 /* --brief. */
 } options = { .owner = { (uid_t) -1, (gid_t) -1 } };
 
 /* The vfio-user socket is last: scripts wait for that one. */
@@ -266,7 +269,7 @@ parse_options(int argc, char *argv[])
         OPT_MAC,
         OPT_MIGRATABLE,
         OPT_DOMAIN,
-        OPT_KEEPER,
+        OPT_KEEPER, OPT_BRIEF,
     };
     static const struct option known[] = {
         { "port", required_argument, NULL, 'p' },
@@ -287,6 +290,7 @@ parse_options(int argc, char *argv[])
         { "mac", required_argument, NULL, OPT_MAC },
         { "migratable", no_argument, NULL, OPT_MIGRATABLE },
         { "domain", required_argument, NULL, OPT_DOMAIN },
+        { "brief", no_argument, NULL, OPT_BRIEF },
         { "keeper", required_argument, NULL, OPT_KEEPER },
         { "help", no_argument, NULL, 'h' },
         { "version", no_argument, NULL, 'V' },
@@ -364,6 +368,9 @@ parse_options(int argc, char *argv[])
         case OPT_DOMAIN:
             options.domain = parse_name("--domain", optarg);
             break;
+        case OPT_BRIEF:
+            options.brief = true;
+            break;
         case OPT_KEEPER:
             options.keeper_fd = keeper_fd_from_string(optarg);
             break;
@@ -400,6 +407,10 @@ parse_options(int argc, char *argv[])
     if (options.reserve_slot && !edits_xml) {
         fatal(EXIT_USAGE, "--reserve-slot changes a domain of libvirt; give "
               "it only with --print libvirt --domain");
+    }
+    if (options.brief && !edits_xml) {
+        fatal(EXIT_USAGE, "--brief reports on a domain of libvirt; give it "
+              "only with --print libvirt --domain");
     }
     if (options.root_port && !edits_xml && options.print != FORMAT_QEMU) {
         fatal(EXIT_USAGE, "--root-port adds bridges to the VM; give it only "
@@ -710,7 +721,12 @@ print_domain(const struct print_vm *vm)
     char *error = domain_add_device(xml, size, vm, &result);
     free(xml);
     if (error) {
-        tool_log("%s: %s", domain_name(), error);
+        int skip = 0;
+        if (vm->is_brief) {
+            sscanf(error, "line %*[0-9]: %n", &skip);
+        }
+        tool_log("%s: %s", vm->is_brief ? "refusal" : domain_name(),
+                 error + skip);
         free(error);
         exit(tool_failure);
     }
@@ -764,6 +780,7 @@ print_configuration(void)
         .has_fixed_bus = options.fixed_bus,
         .reserves_slot = options.reserve_slot,
         .migratable = options.migratable,
+        .is_brief = options.brief,
     };
 
     char *flaw = print_check(&vm, options.print == FORMAT_LIBVIRT);

@@ -169,11 +169,11 @@ domain_rules_apply(xmlNode *root)
 
 /* Logs what the domain 'root' has lost by the device, which it has now. */
 void
-domain_rules_log_losses(xmlNode *root)
+domain_rules_log_losses(xmlNode *root, const char *tag)
 {
     FOR_EACH_RULE (rule) {
         if (rule->verdict == LOSE && find_first(root, rule)) {
-            tool_log("%s", rule->text);
+            tool_log("%s%s", tag, rule->text);
         }
     }
 }

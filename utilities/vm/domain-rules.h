@@ -19,6 +19,6 @@
 
 char *domain_rules_check(xmlNode *root);
 void domain_rules_apply(xmlNode *root);
-void domain_rules_log_losses(xmlNode *root);
+void domain_rules_log_losses(xmlNode *root, const char *tag);
 
 #endif /* utilities/vm/domain-rules.h */

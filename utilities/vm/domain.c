@@ -215,9 +215,10 @@ choose_bus(struct domain *d)
     if (rival) {
         return ERROR_AT(rival, "the root port needs the PCI buses %d and %d, "
                         "and controller %s takes one; give that another "
-                        "busNr, or leave --root-port out",
+                        "busNr%s",
                         CARRIER_EXPANDER_BUS, CARRIER_ROOT_PORT_BUS,
-                        xml_get(rival, "index"));
+                        xml_get(rival, "index"),
+                        d->vm.is_brief ? "" : ", or leave --root-port out");
     }
     d->vm.bus = DOMAIN_PCI_ROOT_PORT;
     d->vm.reserves_slot = true;
@@ -319,8 +320,8 @@ check_ids(const struct domain *d)
         } else if (d->vm.migratable && !option_belongs(&pair, d->old_id)
                    && option_has(&pair, "driver", "vfio-user-pci")) {
             error = ERROR_AT(pair.value_arg, "a VM with two devices cannot "
-                             "migrate; remove this one, or leave --migratable "
-                             "out");
+                             "migrate; remove this one%s", d->vm.is_brief ? ""
+                             : ", or leave --migratable out");
         }
     }
     free(id);
@@ -581,7 +582,7 @@ edit(struct domain *d)
         }
         write_options(d, has_placeholder);
         if (!d->old_id || d->vm.migratable != was_migratable) {
-            domain_rules_log_losses(d->root);
+            domain_rules_log_losses(d->root, d->vm.is_brief ? "loss: " : "");
         }
     }
     return error;

@@ -61,6 +61,7 @@ struct print_vm {
     bool has_fixed_bus;         /* For print_qemu(): no hot-plug on that port,
                                  * or else an expander of the machine pc. */
     bool reserves_slot;         /* For domain.c: the vmxnet3 is an element. */
+    bool is_brief;              /* For domain.c: a program reads the log. */
     bool migratable;
     uint8_t mac[6];             /* The port's. */
 };

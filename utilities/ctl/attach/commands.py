@@ -119,15 +119,17 @@ class Command:
         for place in placement.choices(self.root, self.options.slot):
             result = run(self.bindir / 'pvrdma-vm', f'--port={self.port.name}',
                          '--print=libvirt', '--migratable', '--domain=-',
-                         *place, *words, text_in=xmltree.to_text(before))
+                         '--brief', *place, *words,
+                         text_in=xmltree.to_text(before))
+            lines = reason(result).splitlines()
             if not result.returncode:
                 self.displacement = refusal.partition(';')[0]
-                self.losses = [f'The VM {loss}.' for loss in re.findall(
-                    '(?m)^the VM (.*)', reason(result))]
+                self.losses = [f'{text[0].upper()}{text[1:]}.'
+                               for tag, _, text in (line.partition(': ')
+                                                    for line in lines)
+                               if tag == 'loss']
                 return xmltree.parse(result.stdout)
-            refusal = re.sub(r'^(standard input: )?(line \d+: )?'
-                             r'|, or leave --[\w-]+ out', '',
-                             reason(result).splitlines()[-1])
+            refusal = lines[-1].removeprefix('refusal: ')
         raise Error(f'domain {self.domain.name}: {refusal}')
 
     def with_device(self, tap: Optional[str], *more: str) -> Element:
