@@ -128,6 +128,7 @@ TESTSUITE_HELPERS = \
 	tests/system/lib/agent-cm.py \
 	tests/system/lib/agent-mounts.py \
 	tests/system/lib/agent-ud.py \
+	tests/system/lib/loop-faults.py \
 	tests/system/lib/loop-echo.py \
 	tests/system/lib/exec.py \
 	tests/system/lib/rdma-core.py \

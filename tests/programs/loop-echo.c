@@ -3,8 +3,9 @@
  */
 
 /* A client on libevent that compares the echoes of its messages:
- * loop-echo ADDRESS CONNECTIONS.  Built as a shared object, this file also
- * gives loop-echo.py the verbs of its server. */
+ * loop-echo ADDRESS CONNECTIONS.  It goes on for as long as there is a file
+ * "go-on".  Built as a shared object, this file also gives loop-echo.py the
+ * verbs of its server. */
 
 #include <err.h>
 #include <event2/event.h>
@@ -13,6 +14,7 @@
 #include <stdbool.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #define MAX_SIZE (1 << 17)
 #define N_MESSAGES 300          /* On each connection. */
@@ -152,7 +154,7 @@ compare_echo(int fd, short what, void *end_)
         || memcmp(message, end->out, end->size) != 0) {
         errx(EXIT_FAILURE, "echo %d on %d differs", end->n_sent, fd);
     }
-    if (end->n_sent < N_MESSAGES) {
+    if (end->n_sent < N_MESSAGES || !access("go-on", F_OK)) {
         send_next(end);
     } else if (!--n_running) {
         exit(EXIT_SUCCESS);
@@ -174,6 +176,7 @@ main(int argc, char *argv[])
         send_next(end);
     }
     puts(event_base_get_method(base));
+    fflush(stdout);
     event_base_dispatch(base);
     return EXIT_FAILURE;
 }

@@ -7,6 +7,8 @@
  * and with PVRDMA_SERVE_LOOPS=no, which gives the C library's plain calls. */
 
 #include <fcntl.h>
+#include <linux/tcp.h>
+#include <netinet/in.h>
 #include <setjmp.h>
 #include <sys/epoll.h>
 #include <sys/eventfd.h>
@@ -327,6 +329,42 @@ test_loop_reply_does_not_wait_for_a_handler(void)
     }
 }
 
+static uint32_t
+count_segments(void)
+{
+    struct tcp_info info = { .tcpi_data_segs_out = 0 };
+
+    getsockopt(qp_lane(fe_qp(pairs[0].qp[1])->core)->stream.fd, IPPROTO_TCP,
+               TCP_INFO, &info, &(socklen_t) { sizeof info });
+    return info.tcpi_data_segs_out;
+}
+
+/* Only the first reply comes before the round's last event, and so must stay
+ * in the stream's buffer.  A stalled thread spoils a try. */
+static void
+test_loop_gathers_replies(void)
+{
+    int n_gathered = 0;
+
+    call = CALL_EPOLL_WAIT;
+    for (int i = 0; i < N_TRIES && n_gathered < 3; i++) {
+        warm_up();
+        send_to(1, 0);
+        send_to(1, 1);
+        ibv_poll_cq(ends[0].cq, 1, &(struct ibv_wc) { 0 });
+        CU_ASSERT_FATAL(wait_for(LONG_MS, NULL) & 1);
+        handle(0);
+
+        uint32_t before = count_segments();
+        send_to(0, 0);
+        n_gathered += before && count_segments() == before;
+        CU_ASSERT_FATAL(wait_for(LONG_MS, NULL) == 2);
+        handle(1);
+        poll_for_one(ends[0].cq);
+    }
+    CU_ASSERT_EQUAL(n_gathered, 3);
+}
+
 /* --- Signals --- */
 
 static volatile sig_atomic_t must_jump;
@@ -600,6 +638,9 @@ run_suite(const char *name)
     CU_ADD_TEST(suite, test_loop_passes_waits_without_a_channel_on);
     CU_ADD_TEST(suite, test_loop_reply_does_not_wait_for_a_handler);
     CU_ADD_TEST(suite, test_loop_of_a_child_leaves_the_lanes_alone);
+    if (is_served && count_segments()) {
+        CU_ADD_TEST(suite, test_loop_gathers_replies);
+    }
 
     /* Sanitizers run handlers late, and take cancellation for a fault. */
     if (!SYS_SANITIZED) {
