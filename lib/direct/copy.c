@@ -108,7 +108,7 @@ find(struct stay *stay, uint32_t key, uint64_t address, uint32_t length,
                                            memory_order_acquire);
     if (PV_UNLIKELY(__builtin_sub_overflow(PEER_READ(peer->size), offset,
                                            &left)
-                    || length > left || !key || !serial
+                    || !key || !serial
                     || serial != PEER_READ(peer->serial)
                     || file == &stay->link->views[DIRECT_SLOT_TABLE])) {
         return false;

@@ -481,6 +481,15 @@ far_channel_resume(struct channel *c, const struct ticket_body *body,
 
 /* What another host's agent says of channels. */
 
+/* Returns the channel 'uuid' if it has an end at 'host', or NULL. */
+struct channel *
+far_channel_lookup_uuid(const char *host, const uint8_t uuid[TICKET_ID_SIZE])
+{
+    struct channel *c = channel_lookup_uuid(uuid);
+
+    return c && c->far && !strcmp(c->far->host, host) ? c : NULL;
+}
+
 /* Returns the channel that 'params' of 'host' is about, if it has an end
  * there, or NULL. */
 struct channel *
@@ -489,9 +498,7 @@ far_channel_lookup(const char *host, const struct json *params)
     uint8_t uuid[TICKET_ID_SIZE];
 
     far_get_bytes(params, "channel", uuid, sizeof uuid);
-    struct channel *c = channel_lookup_uuid(uuid);
-
-    return c && c->far && !strcmp(c->far->host, host) ? c : NULL;
+    return far_channel_lookup_uuid(host, uuid);
 }
 
 /* Tells 'host' to ask again for 'lane' of the channel 'uuid'. */

@@ -61,6 +61,8 @@ void far_channel_let_go(void);
 
 /* Handles a message about a channel that has an end at the sending host. */
 typedef void far_channel_handler(struct channel *, const struct json *params);
+struct channel *far_channel_lookup_uuid(const char *host,
+                                        const uint8_t uuid[TICKET_ID_SIZE]);
 struct channel *far_channel_lookup(const char *host, const struct json *);
 far_handler far_channel_handle_open, far_channel_handle_want,
     far_channel_handle_broken;

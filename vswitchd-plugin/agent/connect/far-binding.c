@@ -193,10 +193,8 @@ void
 far_binding_refute(const char *host, const uint8_t uuid[TICKET_ID_SIZE],
                    uint32_t qpn, uint32_t far_qpn)
 {
-    const struct channel *c = channel_lookup_uuid(uuid);
-
     /* Shortly after an agent's start the QP may not be back yet. */
-    if (c && c->far && !strcmp(far_channel_get_host(c), host)
+    if (far_channel_lookup_uuid(host, uuid)
         && registry_get_age_ms() >= REGISTRY_RESUME_MS) {
         peers_send(host, "unbind", about(uuid, qpn, far_qpn,
                                          "the peer is not bound any more"));

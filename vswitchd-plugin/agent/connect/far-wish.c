@@ -426,9 +426,10 @@ join(struct wish *w, const struct far_wish *fw, struct channel *c)
 static void
 resume(struct wish *w, const struct far_wish *fw, struct channel *c)
 {
-    struct channel *theirs = channel_lookup_uuid(fw->channel);
+    struct channel *theirs = far_channel_lookup_uuid(fw->end.host,
+                                                     fw->channel);
 
-    if (!theirs || !theirs->far || !channel_has_session(theirs, w->session)
+    if (!theirs || !channel_has_session(theirs, w->session)
         || strcmp(c->far->host, fw->end.host) != 0) {
         return;
     }
@@ -477,8 +478,8 @@ match_claims(struct wish *w, const struct far_wish *fw)
         connect_drop_claim(w, reason, reason);
     } else if (w->state == WISH_PENDING && fw->claims
                && far_channel_drives(fw->end.host)) {
-        c = channel_lookup_uuid(fw->channel);
-        if (c && c->far && far_channel_is_open(c)) {
+        c = far_channel_lookup_uuid(fw->end.host, fw->channel);
+        if (c && far_channel_is_open(c)) {
             /* That it is bound was said, and lost. */
             far_binding_ask(fw->end.host, c, w->qpn, w->peer_qpn, fw->binding);
         }

@@ -203,8 +203,7 @@ peer_link_params(const struct jsonrpc_msg *msg)
 {
     const struct json *params = msg->params;
 
-    if (msg->type != JSONRPC_NOTIFY || !params || params->type != JSON_ARRAY
-        || json_array_size(params) != 1
+    if (msg->type != JSONRPC_NOTIFY || json_array_size(params) != 1
         || json_array_at(params, 0)->type != JSON_OBJECT) {
         return NULL;
     }
