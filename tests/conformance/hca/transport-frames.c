@@ -134,7 +134,8 @@ static enum lie {
     TRUTH,
     OLD_PSN, OTHER_QP, LONGER_THAN_WRITE,   /* These place nothing. */
     VERSION, KIND, HELLO_AGAIN, CREDITS, GRANTS, HEAD_SIZE, PAYLOAD_SIZE,
-    NO_PAYLOAD, OPCODE, NO_CREDIT, SHORT_PAYLOAD,       /* These end it all. */
+    NO_PAYLOAD, OPCODE, NO_CREDIT, NO_OFFERS, BEFORE_SWITCH,
+    SHORT_PAYLOAD,                          /* These end it all. */
     N_LIES
 } lie;
 
@@ -171,6 +172,12 @@ has_granted(void)
 static void
 tell_lie(uint32_t key)
 {
+    qp_lock(g.link.qp);
+    struct hca_lane *hl = hca_lane_cast(qp_lane(g.link.qp)->transport);
+    hl->max_sge *= lie != NO_OFFERS;
+    hl->peer_step -= lie == BEFORE_SWITCH;
+    qp_unlock(g.link.qp);
+
     for (int i = 0; i < (lie == NO_CREDIT ? 25 : 1); i++) {
         send_frame(make_lie(key));
     }

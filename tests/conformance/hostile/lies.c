@@ -25,10 +25,11 @@ struct lie {
 static struct conf_pair p;
 
 static bool PV_NO_ANALYSIS
-begin(uint32_t denied)
+begin_as(enum qp_type type, uint32_t denied)
 {
     struct conf_opts opts = conf_default_opts();
 
+    opts.type = type;
     opts.access &= ~denied;
     opts.timeout = 0;
     opts.rd_atomic = opts.dest_rd_atomic = REPLY_MAX;
@@ -40,6 +41,12 @@ begin(uint32_t denied)
     p.a->deaf = true;
     qp_lock(p.qa);
     return true;
+}
+
+static bool
+begin(uint32_t denied)
+{
+    return begin_as(QP_RC, denied);
 }
 
 static void PV_NO_ANALYSIS
@@ -152,7 +159,7 @@ test_lies_fill_the_replies(void)
     CU_ASSERT(tell(again).resp.n_replies == REPLY_MAX);
     again.psn--;
     CU_ASSERT(tell(again).resp.n_replies == REPLY_MAX);
-    CU_ASSERT(tell(small).resp.n_replies == REPLY_MAX);
+    CU_ASSERT(tell(small).resp.nak_sent);
     end();
 }
 
@@ -230,6 +237,7 @@ test_lies_in_references(void)
         { SEND, WHOLE | CHAN_REFERENCE, RIGHT, 0 },
         { SEND, WHOLE | CHAN_REFERENCE, RIGHT, CHAN_MAX_SEGMENT + 1 },
         { CHAN_OP_WRITE, WHOLE | CHAN_REFERENCE, RIGHT, 8 },
+        { CHAN_OP_READ_REQ, WHOLE | CHAN_REFERENCE, RIGHT, 8 },
     };
 
     for (size_t i = 0; i < N_OF(rows); i++) {
@@ -247,12 +255,42 @@ test_lies_in_references(void)
 static void
 test_lies_to_a_failed_qp(void)
 {
-    REQUIRE(begin(0));
-    CU_ASSERT(!qp_modify(p.qb, &(struct qp_attr) { .state = QPS_ERR },
-                         QP_STATE));
-    tell((struct lie) { CHAN_OP_WRITE, WHOLE, 8, 8 });
-    CU_ASSERT(!p.b->buf[0]);
-    end();
+    static const uint8_t states[] = { QPS_INIT, QPS_ERR };
+
+    /* A QP is still on its lane for a moment after such a change. */
+    for (size_t i = 0; i < N_OF(states); i++) {
+        REQUIRE(begin(0));
+        conf_post_rdma(p.b, p.qb, WR_RDMA_READ, 8, 0, 0, 1);
+        atomic_store(&p.qb->state, states[i]);
+        tell((struct lie) { CHAN_OP_WRITE, WHOLE, 8, 8 });
+        tell((struct lie) { CHAN_OP_READ_RESP, WHOLE, 8 });
+        CHECK_ROW(i, p.b->buf[0], 0);
+        atomic_store(&p.qb->state, QPS_RTS);
+        end();
+    }
+}
+
+static void
+test_lies_to_a_uc_qp(void)
+{
+    static const struct lie rows[] = {
+        { CHAN_OP_WRITE, CHAN_LAST, 8 },
+        { CHAN_OP_WRITE, CHAN_LAST, 8, .psn = 1 },
+        { CHAN_OP_SEND, CHAN_LAST, 8 },
+        { CHAN_OP_READ_REQ, WHOLE, 0, 8 },
+    };
+
+    for (size_t i = 0; i < N_OF(rows); i++) {
+        REQUIRE(begin_as(QP_UC, 0));
+        uint32_t psn = tell((struct lie) { CHAN_OP_WRITE, CHAN_FIRST, 0,
+                                           8 }).resp.psn;
+        const struct responder after = tell(rows[i]).resp;
+
+        CHECK_ROW(i, after.psn == psn, i > 0);
+        CHECK_ROW(i, after.op || after.refusal || after.nak_sent, false);
+        CHECK_ROW(i, p.b->buf[0], i ? 0 : GUARD);
+        end();
+    }
 }
 
 /* The address is aligned, but the memory behind it is not, or is in pieces. */
@@ -279,6 +317,7 @@ test_lies_split_an_atomic(void)
 const struct conf_case lie_cases[] = {
     CASE(test_lies_in_references, ON_MEMCPY),
     CASE(test_lies_to_a_failed_qp, ON_MEMCPY),
+    CASE(test_lies_to_a_uc_qp, ON_MEMCPY),
     CASE(test_lies_split_an_atomic, ON_MEMCPY),
     CASE(test_lies_in_requests, ON_MEMCPY),
     CASE(test_lies_fill_the_replies, ON_MEMCPY),

@@ -67,6 +67,7 @@ static const struct row {
     { EINVAL, { SEND(WR_BIND_MW, WR_DONE, 0) }, 1 },
     { EINVAL, { SEND(WR_SEND, WR_DONE, 0) }, 1 },
     { EINVAL, { SEND(99, 0, 0) }, 1 },
+    { EINVAL, { SEND(WR_LOCAL_INV, WR_DONE, 0) }, 1, 0, N_SGES + 1 },
     { 0, { SEND(WR_SEND, WR_INLINE, 1) }, 1, .n_more = 8 },
     { EINVAL, { SEND(WR_SEND, WR_INLINE, 1) }, 1, .n_more = 1 },
     { EINVAL, { SEND(WR_SEND, WR_INLINE, 8) }, 1 },

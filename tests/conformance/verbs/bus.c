@@ -657,6 +657,12 @@ test_bus_fast_bad_registrations(void)
         REQUIRE(is_bind_error(guest_run(&wqe, NULL)));
         REQUIRE(peer_is_refused(WR_RDMA_READ, key, IOVA, 8));
     }
+    for (int shift = 11; shift <= 31; shift += 20) {
+        fill_reg(&wqe, key, 0, 1);
+        wqe.page_shift = shift;
+        g.pages[0] = 0;
+        REQUIRE(is_bind_error(guest_run(&wqe, NULL)));
+    }
     REQUIRE(!reg(key, IOVA, PAGE) && !local_inv(key));
 
     /* A QP without a source has no page lists. */

@@ -512,6 +512,22 @@ test_ud_agent_restarts(void)
     REQUIRE(reaches(&p));
 }
 
+static void
+test_ud_unready_qp_drops(void)
+{
+    static const uint8_t states[] = { QPS_INIT, QPS_ERR };
+    struct ud_pair p;
+
+    REQUIRE(ud_open(&p) && reaches(&p) && !conf_recv(p.qb, 1, p.b->buf, 4096));
+    struct wr_address to = ud_to(1, p.qb->qpn, UD_QKEY);
+    for (size_t i = 0; i < sizeof states; i++) {
+        atomic_store(&p.qb->state, states[i]);
+        CU_ASSERT(!ud_send(p.qa, 2, p.a->buf, 100, &to)
+                  && ud_drops_reach(&p.qb->row->rx_drops, i + 1));
+    }
+    atomic_store(&p.qb->state, QPS_RTS);
+}
+
 const struct conf_case ud_error_cases[] = {
     CASE(test_ud_wrong_qkey_is_dropped, NOT_LOSSY | NOT_RELOADED),
     CASE(test_ud_privileged_qkey, NOT_LOSSY | NOT_RELOADED | NOT_ROCE),
@@ -526,6 +542,7 @@ const struct conf_case ud_error_cases[] = {
     CASE(test_ud_forged, NOT_LOSSY | NOT_RELOADED | NOT_ROCE),
     CASE(test_ud_bad_lkey_is_sqe, NOT_LOSSY | NOT_RELOADED),
     CASE(test_ud_bad_receive_is_err, NOT_LOSSY),
+    CASE(test_ud_unready_qp_drops, ON_MEMCPY),
     CASE(test_ud_transitions, ON_MEMCPY),
     CASE(test_ud_peer_gone, ON_ALL | NOT_RELOADED),
     CASE(test_ud_agent_restarts, ON_ALL | NOT_RELOADED),

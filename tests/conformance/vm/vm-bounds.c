@@ -48,7 +48,11 @@ test_command_bounds(void)
     REQUIRE(arena_open(&r) && !vm_driver_create_pd(&r.driver->kernel, &pd)
             && !vm_driver_create_srq(&pd, 4, 1, &srq));
 
-    const struct drv_caps *caps = &r.driver->shared->caps;
+
+    /* With these limits the rings of a wrong command still fit their pages. */
+    struct abi_caps *caps = &vm_host_device(r.vm->host)->caps;
+    caps->max_cqe = caps->max_qp_wr = caps->max_srq_wr = caps->max_srq_sge = 1;
+
     uint32_t cq = conf_vm_cq(r.vm, r.p.a->cq)->handle;
     uint64_t dir = make_directory(3, 0);
     const struct drv_command
@@ -85,6 +89,8 @@ test_command_bounds(void)
           { SET(create_cq.directory, make_directory(2, 8)) } },
         { &new_srq, "max_wr is",
           { SET(create_srq.attr.max_wr, caps->max_srq_wr + 1) } },
+        { &new_srq, "max_sge is", { SET(create_srq.attr.max_sge, 2) } },
+        { &new_cq, "directory", { SET(create_cq.directory, ARENA_HOLE) } },
         { &limit, "srq_limit is", { SET(modify_srq.attr.limit, 5) } },
         { &limit, "only srq_limit", { SET(modify_srq.mask, 3) } },
         { &gsi, "max_send_sge is",
@@ -175,6 +181,8 @@ test_mad_bounds(void)
 
         poke_all(&send, rows[i].pokes);
         CHECK_ROW(i, send_mad(&pd, &cq, &send), rows[i].status);
+        CHECK_ROW(i, vm_host_count_logged(r.vm->host, "carries no") <= 1,
+                  true);
         CHECK_ROW(i, !rows[i].cause
                      || vm_host_has_logged(r.vm->host, rows[i].cause), true);
     }
@@ -243,6 +251,34 @@ test_activation_bounds(void)
     CU_ASSERT(vm_driver_control(r.driver, 3) == EREMOTEIO);
 }
 
+/* The SRQ's first receive has too many SGEs. */
+static void
+test_srq_bounds(void)
+{
+    struct drv_pd pd;
+    struct drv_srq srq;
+    struct drv_cq cq;
+    struct drv_qp qp;
+    const struct drv_qp_init init = { DRV_QP_RC, &cq, &cq, &srq, 4, 4 };
+    const struct pvrdma_sq_wqe_hdr send = { .opcode = PVRDMA_WR_SEND };
+    struct pvrdma_cqe cqe;
+    uint8_t gid[16];
+
+    fake_agent_gid(0, gid);
+    REQUIRE(arena_open(&r) && !vm_driver_create_pd(&r.driver->kernel, &pd)
+            && !vm_driver_create_srq(&pd, 4, 1, &srq)
+            && !vm_driver_create_cq(&r.driver->kernel, 4, &cq)
+            && !vm_driver_create_qp(&pd, &init, &qp)
+            && !vm_driver_connect(&qp, gid, qp.qpn));
+    ((struct pvrdma_rq_wqe_hdr *) vm_driver_next_free(&srq.ring))->num_sge = 9;
+    vm_driver_produce(&srq.ring);
+    vm_driver_post_send(&qp, &send, NULL);
+    CONF_WHILE (conf_ms(2000), !vm_driver_poll(&cq, 1, &cqe)) {
+        usleep(100);
+    }
+    CU_ASSERT(vm_host_has_logged(r.vm->host, "has 9 SGEs"));
+}
+
 static void
 deliver_mad(void)
 {
@@ -299,6 +335,7 @@ test_mad_receive_bounds(void)
 }
 
 const struct conf_case vm_bound_cases[] = {
+    CASE(test_srq_bounds, ON_VM | NOT_RELOADED),
     CASE(test_mad_receive_bounds, ON_VM | NOT_RELOADED),
     CASE(test_command_bounds, ON_VM | NOT_RELOADED),
     CASE(test_mad_bounds, ON_VM | NOT_RELOADED),

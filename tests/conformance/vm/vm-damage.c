@@ -55,6 +55,7 @@ static const struct row {
     { STATE_PD, { OBJECT(gsi_state, QPS_ERR + 1) } },
     { STATE_PD, .new_kind = STATE_CLIENT },
     { STATE_CQ, SIZE(state_object, 8) },
+    { STATE_CQ, SIZE(state_object, 24) },
     { STATE_CQ, { { sizeof(struct state_object), 1, 8 } } },
     { STATE_MR, { OBJECT(id, 0) } },
     { STATE_QP, SIZE(state_object, -1) },
@@ -84,6 +85,7 @@ static const struct row {
       SIZE(state_live_mr, (FAST_PAGES + 1) * sizeof(uint64_t)) },
     { STATE_LIVE_QP, SIZE(state_live_qp, -1) },
     { STATE_LIVE_QP, SIZE(state_live_qp, 0) },
+    { STATE_LIVE_QP, .add_to_key = 1 },
     { STATE_LIVE_QP, .is_dropped = true },
 
     { STATE_CONNECTION, SIZE(state_connection, -1) },

@@ -157,6 +157,7 @@ test_client_wrong_members(void)
         { VFC_DEVICE_SET_IRQS, 5, { 20, NONE, N_IRQS }, EINVAL },
         { VFC_DEVICE_SET_IRQS, 5, { 20, NONE, MSIX, 0, 1 }, ENOTSUP },
         { VFC_DEVICE_SET_IRQS, 5, { 20, FDS, MSIX, ALL }, 0 },
+        { VFC_DEVICE_SET_IRQS, 5, { 20, FDS, 0, ALL }, EINVAL },
         { VFC_DEVICE_SET_IRQS, 5, { 20, FDS, MSIX, ALL + 1 }, EINVAL },
         { VFC_DEVICE_SET_IRQS, 5, { 20, FDS, MSIX, ALL, 1 }, EINVAL },
         { VFC_REGION_READ, 4, { 0, 0, CONFIG, 0 }, EINVAL },

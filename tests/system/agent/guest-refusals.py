@@ -23,6 +23,7 @@ from port_messages import Guest                         # noqa: E402
 ALL = pm.MARKS | pm.DIRECT | pm.VM | pm.ROCE
 BITS_24 = 0xffffff
 MAX_MEMBERS = 448
+IPPROTO_MPTCP = 262
 NOBODY = pm.gid_of('fd00::99')
 
 
@@ -97,6 +98,13 @@ def test_bounds():
                  else int(word[0])} for word in words.split()]:
             assert is_violation(name, {**valid, **change}), (name, change)
 
+    # Not every kernel has MPTCP, and only root gets a raw socket.
+    for kind, protocol in ((socket.SOCK_RAW, socket.IPPROTO_TCP),
+                           (socket.SOCK_STREAM, IPPROTO_MPTCP)):
+        with contextlib.suppress(OSError):
+            fds = new_socket(socket.AF_INET, kind, protocol)
+            assert is_violation('socket', dict(fds=fds)), protocol
+
 
 def test_hello():
     """Messages that the session's hello has not announced."""
@@ -127,6 +135,8 @@ def test_errors():
         for kind in 1, 2, 3:
             assert answers(guest, 'lease', kind=kind, first=0x1000,
                            count=1 << 23) == {f'lease {errno.ENOMEM}'}
+        assert answers(guest, 'cm', own_gid=NOBODY, gid=guest.address) == {
+            f'cm {errno.EADDRNOTAVAIL}'}
         first = guest.lease(count=2)[1]
         assert 'end' in answers(guest, 'release', first=first + 1)
 
@@ -161,26 +171,30 @@ def test_others_services():
         answers(other, 'cm-listen', own=b'2', on=0)
         assert answers(other, 'cm-listen', own=b'2') == {
             f'cm-listen {errno.EADDRINUSE}'}
+        for guest, own in (owner, b'1'), (other, b'2'):     # 0 is no service.
+            assert answers(guest, 'cm-listen', own=own, service=0) == {
+                'cm-listen'}
         for service in range(1, 1025):
             found = answers(owner, 'cm-listen', service=service)
         assert found == {f'cm-listen {errno.ENOSPC}'}
 
 
 @contextlib.contextmanager
-def connected(port='p2', flags=pm.MARKS | pm.DIRECT):
+def connected(port='p2', flags=pm.MARKS | pm.DIRECT, order=1):
     with Guest('p1', pm.MARKS | pm.DIRECT) as a, Guest(port, flags) as b:
-        for one, other in (a, b), (b, a):
+        for one, other in ((a, b), (b, a))[::order]:
             answers(one, 'connect', gid=other.address, peer_qpn=other.qpn)
         a.heard()
+        b.heard()
         yield a, b, a.word('channel')
 
 
 def check_channel(name, effect, **values):
     """Only an end of the channel can cause 'effect' at its peer."""
     with connected() as (a, b, channel), Guest('p1', ALL) as other:
-        answers(other, name, channel=channel, **values)
-        answers(a, name, channel=channel + 1000, **values)
-        assert not a.heard() | b.heard() | other.heard(), name
+        assert not answers(other, name, channel=channel, **values), name
+        assert not answers(a, name, channel=channel + 1000, **values), name
+        assert not b.heard() | other.heard(), name
         answers(a, name, channel=channel, **values)
         assert b.heard() == {effect} - {None}, name
 
@@ -188,9 +202,10 @@ def check_channel(name, effect, **values):
 def check_receiver(name, limit, **values):
     """The message reaches no peer that does not know it, and does not pile up
     at one that is behind."""
-    with connected(flags=0) as (a, b, channel):
-        answers(a, name, channel=channel, **values)
-        assert not b.heard()
+    for order in 1, -1:
+        with connected(flags=0, order=order) as (a, b, channel):
+            answers(a, name, channel=channel, **values)
+            assert not b.heard()
     with connected() as (a, b, channel):
         for _ in range(limit):
             a.say(name, channel=channel, **values)
@@ -209,6 +224,7 @@ def pin_path(path):
 
 
 def test_others_channels():
+    check_channel('direct-share', None, fds=SEALED)
     for port in 'p1', 'p2':
         port_client.set_options(port, direct_group='g')
     vsctl('clear Port p3 tag')
@@ -249,13 +265,15 @@ def test_others_channels():
 
 
 def test_floods():
-    def ask_often():
-        for _ in range(65):     # They wait for somebody to listen.
+    """64 requests wait for a listener, and the next comes back untried."""
+    def is_untried():
+        for _ in range(65):
             guest.say('cm', own_gid=guest.address, gid=guest.address)
-        return guest.heard()
+        return (f'cm {errno.ENOBUFS}' in guest.heard()
+                and not guest.word('cm', 19))
 
     with Guest('p1') as guest:
-        assert f'cm {errno.ENOBUFS}' in ask_often() | ask_often()
+        wait_for('a request that comes back', is_untried, 5)
 
     port_client.set_options('p3', max_sessions=500, max_channels=2000,
                             max_shm='64G')

@@ -100,9 +100,11 @@ def test_forms():
 
 def test_links():
     for method, params in (('close', []), ('close', [1]), ('close', [{}, {}]),
+                           ('close', ['close', {}]),
                            ('batch', []), ('batch', [1, {}]),
                            ('batch', ['close', {}, 'close'])):
-        for request in dict(params=params, id=None), dict(params=[{}], id=1):
+        for request in (dict(params=params, id=None), dict(params=[{}], id=1),
+                        dict(params=['close', {}], id=1)):
             host = Host(0)
             host.heard()
             host.socket.sendall(json.dumps(dict(request,
@@ -221,6 +223,17 @@ def test_third_channel():
             assert 'guest bound' not in d.effects()
 
 
+def test_local_channel():
+    """A guest can read a channel's name from its ticket, and pass it on."""
+    with Dialogue(0) as d:
+        for one, other in (d.guest, d.other), (d.other, d.guest):
+            one.say('connect', qpn=one.qpn, gid=one.address,
+                    peer_qpn=other.qpn)
+        d.effects()
+        ticket = d.guest.last['channel'][-256:]
+        d.in_vain('close', channel=ticket[96:112].hex())
+
+
 def test_shares():
     """Other hosts get half of a port's channels, and then only those that
     the guest waits for."""
@@ -266,8 +279,9 @@ def test_backlogs():
         d.host_says('open', 'opened', opening := d.opening())
         d.dial()
         fall_behind(d)
-        d.host.say('open', **dict(opening, lane=1))
-        assert d.host.heard() & {'later', 'opened'} == {'later'}
+        for change in dict(lane=1), dict(generation=1):
+            d.host.say('open', **{**opening, **change})
+            assert d.host.heard() & {'later', 'opened'} == {'later'}, change
     with Dialogue(9) as d:
         d.wish()
         d.host_says('want', 'open', d.ends('wish'))
@@ -298,6 +312,14 @@ def test_direct():
             d.host.say('wish', **d.wish())
             d.host.say('open', **d.opening(direct=version, relay=0))
             assert ('guest socket' in d.effects()) == (version == 4)
+            if version == 4:    # The guest listens at another host's address.
+                server = d.enter_context(
+                    socket.create_server((d.third.ip, 7500)))
+                d.guest.say('socket', [server.fileno()],
+                            serial=d.guest.word('socket'))
+                wait_for('the answer',
+                         lambda: d.effects() & {'opened', 'later'})
+                assert 'address' not in d.host.last.get('opened', ())
 
 
 def test_datagrams():
@@ -365,6 +387,11 @@ def add_uplinks():
 
 def test_offload():
     add_uplinks()
+    for flags, port in (0, 'h1p1'), (pm.HCA, 'h1p2'):
+        with Dialogue(0, flags, port, high=1) as d:
+            d.wish()
+            d.host.say('open', **d.opening(**UPLINK))
+            assert d.effects() == {'refused'}, port
     with Dialogue(0, pm.HCA, high=1) as d:
         d.host.say('wish', **d.wish(hca=True))
         d.host_says('open', 'guest hca-channel', d.opening(**UPLINK),
@@ -391,6 +418,8 @@ def test_offload():
         d.in_vain('opened', d.channel, UPLINK, lane=0)
         d.guest.say('want-lane', **d.own)
         assert not d.effects()
+        d.host.say('transport-open', **d.channel, **END, lane=0, attempt=1)
+        assert 'guest transport' not in d.effects()
         d.host.say('open', **d.channel, **d.ends('wish'), **UPLINK, lane=0,
                    generation=0)
         assert d.effects() == {'opened'}
@@ -401,6 +430,8 @@ def test_offload():
         d.host_says('wish', 'open', d.wish(hca=True))
         d.in_vain('hca-key', d.opened(), op=1, rkey=0, hca_rkey=0, error=0,
                   qpn=0, peer_qpn=0, number=0)
+        d.host.say('open', **d.ends('wish'), **d.opened(**UPLINK))
+        assert 'guest hca-channel' not in d.effects()
         d.host_says('opened', 'guest hca-channel', d.opened(**UPLINK),
                     **WRONG_UPLINK)
         d.in_vain('opened', d.opened(**UPLINK))
@@ -419,7 +450,8 @@ def test_transport():
             d.guest.say('transport', **d.own, op=6)
             d.host_says('transport-open',
                         'guest transport' if flags else 'transport-end',
-                        dict(attempt, **END), mtu=1000)
+                        dict(attempt, **END), mtu=(1000, 8192))
+            assert ('transport' in d.guest.last) == bool(flags)
             if flags:
                 d.in_vain('transport-opened', attempt, END)
                 d.guest_says('transport', 'transport-opened',

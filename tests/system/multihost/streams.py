@@ -361,6 +361,7 @@ def test_strangers():
         impostor = server.accept()[0]
         impostor.send(impostor.recv(32))
         assert a.family() == socket.AF_UNIX and not is_established(dialer)
+        assert 'cannot reach each other' in shown('h1')
 
 
 if __name__ == '__main__':

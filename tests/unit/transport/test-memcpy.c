@@ -137,6 +137,9 @@ take_hostile(int n)
         error = lanes[1]->ops->peek(lanes[1], &rx);
         if (!error) {
             CU_ASSERT_FATAL(rx.length <= CHAN_MAX_SEGMENT);
+            CU_ASSERT(!(chan_flags(rx.hdr.w0) & CHAN_POOL)
+                      || rx.payload + rx.length
+                         <= shm->dir[0].pool + sizeof shm->dir[0].pool);
             uint32_t cut = rx.length ? test_random() % (rx.length + 1) : 0;
             lanes[1]->ops->copy(lanes[1], &rx, 0, out, cut);
             lanes[1]->ops->copy(lanes[1], &rx, cut, out + cut,

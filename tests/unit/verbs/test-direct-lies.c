@@ -120,6 +120,67 @@ test_direct_checks_each_member(void)
     }
 }
 
+static int PV_NO_ANALYSIS
+use_ring(struct qp *unused, uint32_t n_under_way)
+{
+    spin_unlock(&lane.lock);
+    return EAGAIN;
+}
+
+/* Does the request go to the region that the lane remembers? */
+static bool PV_NO_ANALYSIS
+repeats(uint8_t opcode)
+{
+    qp.sq = (struct send_queue) { .wq.entries = (void *) wqe, .head = 1 };
+    wqe->opcode = opcode;
+    spin_lock(&lane.lock);
+    return !copy_post(&qp, 0, bypass, use_ring);
+}
+
+#define REQUEST(MEMBER, VALUE) POKE(swqe, MEMBER, VALUE)
+
+/* A VM's guest writes the requests. */
+static void
+test_direct_checks_requests(void)
+{
+    static const struct poke none[N_POKES], rows[][N_POKES] = {
+        { REQUEST(rkey, 1) }, { REQUEST(rkey, 2) },
+        { REQUEST(remote_addr, IOVA + 1) }, { REQUEST(remote_addr, IOVA - 1) },
+        { REQUEST(sge[0].lkey, LOCAL_KEY + 1) },
+        { REQUEST(sge[0].addr, LOCAL_SIZE - SIZE + 1) },
+    };
+    static struct counters_row row;
+
+    qp.row = &row;
+    qp.bound = QP_BOUND;
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        publish(none);
+        CU_ASSERT(executes(WR_RDMA_WRITE));
+        poke_all(wqe, rows[i]);
+        CHECK_ROW(i, repeats(WR_RDMA_WRITE), !i);
+        CHECK_ROW(i, repeats(WR_RDMA_READ), !i);
+        CHECK_ROW(i, repeats(WR_SEND), false);
+        CHECK_ROW(i, executes(WR_RDMA_WRITE), !i);
+        CHECK_ROW(i, executes(WR_ATOMIC_CMP_AND_SWP), !i);
+    }
+
+    publish(none);
+    the_link.lanes[0].target.users->epoch++;
+    CU_ASSERT(!repeats(WR_RDMA_WRITE) && executes(WR_RDMA_WRITE));
+    the_link.lanes[0].target.qp = NULL;
+    CU_ASSERT(!repeats(WR_RDMA_WRITE));
+    wqe->n_sge = 0;
+    CU_ASSERT(!executes(WR_ATOMIC_CMP_AND_SWP));
+
+    publish((struct poke[N_POKES]) { SET(entry.access, ACCESS_REMOTE_READ) });
+    CU_ASSERT(executes(WR_RDMA_READ) && !repeats(WR_RDMA_WRITE));
+
+    /* The peer has withdrawn the file. */
+    publish((struct poke[N_POKES]) { SET(entry.serial, 0) });
+    the_link.views[DIRECT_FIRST_FILE].serial = 0;
+    CU_ASSERT(!executes(WR_RDMA_WRITE));
+}
+
 /* An access beyond the end of a file would raise SIGBUS. */
 static void
 test_direct_checks_files(void)
@@ -131,8 +192,8 @@ test_direct_checks_files(void)
         off_t size;
     } rows[] = {
         { 1, SLOT, 20, SEAL, 1 },
-        { 1, SLOT, 21, 0, 1 },
         { 1, SLOT, 0, SEAL, 1 },
+        { 1, SLOT, 21, 0, 1 },
         { 2, SLOT, 22, SEAL, 1 },
         { 1, DIRECT_N_SLOTS, 23, SEAL, 1 },
         { 1, DIRECT_SLOT_USERS, 24, SEAL, sizeof(struct direct_users) - 1 },
@@ -169,6 +230,7 @@ main(void)
 
     CU_pSuite suite = CU_add_suite("direct-lies", NULL, NULL);
     CU_ADD_TEST(suite, test_direct_checks_each_member);
+    CU_ADD_TEST(suite, test_direct_checks_requests);
     CU_ADD_TEST(suite, test_direct_checks_files);
     return cunit_run();
 }

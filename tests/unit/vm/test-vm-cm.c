@@ -880,7 +880,7 @@ test_cm_out_of_turn(void)
         { "qd", DREP }, { "qPudd" }, { "qJd", DREP }, { "qPp", REJ },
         { "Qpp" }, { "QpUDp" }, { "QpUDep", REJ }, { "QpUDjp", REJ },
         { "qJj" }, { "qPued", 0, CM_MSG_DREQ }, { "qPq", REP }, { "qPuq" },
-        { "qPuDq", REJ },
+        { "qPuDq", REJ }, { "qq" }, { "qPe" },
     };
 
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
@@ -946,6 +946,20 @@ test_cm_other_connections(void)
     begin_req(key ^ PEER_ID ^ PEER_PSN);
     send_mad();
     CU_ASSERT(answers(0, CM_MSG_REQ));
+
+    /* The first session that has answered stays the peer. */
+    play("qK");
+    drain();
+    in = wrap(peer_msg(CM_MSG_REP));
+    in.peer[15]++;
+    cm_proxy_from_peer(proxy, &in);
+    CU_ASSERT(answers(0, CM_MSG_REJ));
+
+    start_active();
+    peer_says(CM_MSG_REP);
+    drain();
+    bounce(ECONNREFUSED);       /* A repetition of the REQ. */
+    CU_ASSERT(quiet());
 
     play("QpU");
     drain();

@@ -93,9 +93,14 @@ static void
 test_sockets_keeper(void)
 {
     uint32_t msg[] = { KEEPER_SLOT, KEEPER_N_SLOTS - 1 };
+    int slots[KEEPER_N_SLOTS];
 
     CU_ASSERT(keeper_msg_receive(socket_with(msg, 8), NULL) == KEEPER_SLOT);
-    CU_ASSERT(!keeper_msg_receive(socket_with(msg, 7), NULL));
+    slots[msg[1]] = -2;
+    CU_ASSERT(!keeper_msg_receive(socket_with(msg, 7), slots));
+    msg[0]++;
+    CU_ASSERT(keeper_msg_receive(socket_with(msg, 8), slots) == msg[0]);
+    CU_ASSERT(slots[msg[1]] == -2);
     msg[1]++;
     CU_ASSERT(!keeper_msg_receive(socket_with(msg, 8), NULL));
 }

@@ -6,6 +6,7 @@
  * wrong member.  Checksums are made right afterwards, so that they do not
  * answer for another check. */
 
+#include <sys/mman.h>
 #include <stdlib.h>
 
 #include <CUnit/Basic.h>
@@ -34,7 +35,9 @@ struct row {
     bool is_unsealed;
 };
 
-static uint8_t frame[1 << 17];
+/* No access is allowed behind the room. */
+#define ROOM (1 << 17)
+static uint8_t *room, *frame;
 
 static void
 put_sum(size_t at, size_t start, size_t end, uint32_t sum)
@@ -74,7 +77,7 @@ check(int line, bool (*takes)(size_t), const uint8_t *valid, size_t size,
     for (size_t i = 0; i <= n; i++) {
         const struct row row = i < n ? rows[i] : (struct row) { .size = 0 };
 
-        memset(frame, 0, sizeof frame);
+        memset(frame, 0, ROOM);
         memcpy(frame, valid, size);
         poke_all(frame, row.pokes);
         if (!row.is_unsealed) {
@@ -85,6 +88,9 @@ check(int line, bool (*takes)(size_t), const uint8_t *valid, size_t size,
     }
     while (size--) {
         CU_ASSERT(!takes(size));
+        frame = memcpy(room + ROOM - size, room, size);
+        CU_ASSERT(!takes(size));
+        frame = room;
     }
 }
 
@@ -178,7 +184,8 @@ test_dhcp(void)
           ROW(B(16, 0)), ROW(B(20, 0x20)), ROW(B(21, 1)), ROW(B(23, 6)),
           ROW(B(37, 68)), ROW(B(39, 7), B(285, 255)),
           ROW(B(39, 247), B(285, 255)), ROW(B(42, 2)), ROW(B(43, 2)),
-          ROW(B(44, 5)), ROW(B(66, 1)), ROW(B(278, 0)), ROW(B(283, 2)),
+          ROW(B(44, 5)), ROW(B(66, 1)), ROW(B(278, 0)), ROW(B(282, 54)),
+          ROW(B(283, 2)),
           ROW(B(284, 2)), ROW(B(286, 12)), ROW(B(285, 12), B(286, 1)));
 
     memcpy(short_header, dhcp, sizeof dhcp);
@@ -219,7 +226,8 @@ is_message(size_t size)
     struct packet_flow flow;
     struct transport_rx rx;
 
-    return bth_decode(frame, size, &flow, &rx) == BTH_MESSAGE;
+    return size >= BTH_SIZE
+           && bth_decode(frame, size, &flow, &rx) == BTH_MESSAGE;
 }
 
 static void
@@ -282,6 +290,9 @@ test_adapter_frames(void)
 int
 main(void)
 {
+    frame = room = mmap(NULL, (size_t) 2 * ROOM, PROT_NONE,
+                        MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+    mprotect(room, ROOM, PROT_READ | PROT_WRITE);
     if (CU_initialize_registry()) {
         return EXIT_FAILURE;
     }
