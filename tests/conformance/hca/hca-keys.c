@@ -312,6 +312,16 @@ test_keys_of_a_lying_peer(void)
     CU_ASSERT(HEAR(TELL, .rkey = 8, .hca_rkey = 1) == 1);
     CU_ASSERT(HEAR(TELL, .rkey = 9, .hca_rkey = 1) == 0);
     CU_ASSERT(write_to(&p, p.b->mr->key, 1) == WC_SUCCESS);
+
+    /* Nor do the keys of a guest's requests fill the memory. */
+    qp_lock(p.qa);
+    struct shadow_key *e = NULL;
+    for (uint32_t key = MAX_KEYS;
+         key < 2 * MAX_KEYS && (e = shadow_key_add(keys, key << 8)); key++) {
+        e->state = SHADOW_KEY_REFUSED;
+    }
+    qp_unlock_idle(p.qa);
+    CU_ASSERT(!e);
 }
 
 const struct conf_case hca_key_cases[] = {

@@ -695,6 +695,29 @@ test_read_lost_before_refusal(void)
 #define IN_CORE (NOT_LOSSY | NOT_HCA | NOT_DIRECT | NOT_MAPPED | NOT_RELOADED \
                  | NOT_ROCE)
 
+/* Neither request changes the target: the first has no place for its result,
+ * and the QP of the second may have no such request under way. */
+static void
+test_atomic_is_refused_before_it_runs(void)
+{
+    for (int i = 0; i < 2; i++) {
+        struct conf_opts opts = rd_opts(1);
+        struct conf_pair p;
+        struct wc wc;
+
+        opts.rd_atomic = !i;
+        REQUIRE(conf_pair_open(&p, &opts));
+        memset(p.b->buf, 0, 8);
+        CU_ASSERT(conf_post(p.qa, &(struct conf_wr) {
+            .opcode = WR_ATOMIC_FETCH_AND_ADD, .compare_add = 1, .n_sge = 1,
+            .sge = { { (uintptr_t) p.a->buf, 8, p.a->mr->key + !i } },
+            .remote_addr = (uintptr_t) p.b->buf, .rkey = p.b->mr->key })
+                  || (conf_wait(p.a, &wc, conf_ms(2000)) && wc.status));
+        CU_ASSERT(!p.b->buf[0]);
+        conf_cleanup();
+    }
+}
+
 const struct conf_case rd_cases[] = {
     CASE(test_read_sizes, ON_ALL),
     CASE(test_read_into_pieces, ON_ALL),
@@ -712,6 +735,7 @@ const struct conf_case rd_cases[] = {
     CASE(test_read_repeated_without_key, IN_CORE),
     CASE(test_read_half_repeated_without_key, IN_CORE),
     CASE(test_read_lost_before_refusal, IN_CORE),
+    CASE(test_atomic_is_refused_before_it_runs, ON_MEMCPY),
     CASE(test_read_local_protection, ON_ALL),
     CASE(test_read_dereg_in_use, NOT_LOSSY),
     CASE(test_read_peer_qp_ends, NOT_LOSSY),

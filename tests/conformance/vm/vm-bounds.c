@@ -11,6 +11,7 @@
 #include "frontend/vm/net/gsi-rings.h"
 #include "frontend/vm/vm-private.h"
 #include "support/poke.h"
+#include "wire/port-msg-cm.h"
 
 #define SET(MEMBER, VALUE) POKE(drv_command, MEMBER, VALUE)
 #define SHARED(MEMBER, VALUE) POKE(drv_shared, MEMBER, VALUE)
@@ -186,6 +187,14 @@ test_mad_bounds(void)
         CHECK_ROW(i, !rows[i].cause
                      || vm_host_has_logged(r.vm->host, rows[i].cause), true);
     }
+
+    /* Path roce admits the address, but not the MAD. */
+    struct admission *admission = &vm_host_device(r.vm->host)->roce.admission;
+    admission->ranges = calloc(1, sizeof *admission->ranges);
+    admission->n_ranges = 1;
+    CU_ASSERT(!send_mad(&pd, &cq, &valid)
+              && vm_host_has_logged(r.vm->host, "dropped the guest's MAD"));
+
     valid.sge.lkey = 0;
     CU_ASSERT_EQUAL(send_mad(&bare, &cq, &valid), WC_LOC_PROT_ERR);
 }
@@ -280,6 +289,31 @@ test_srq_bounds(void)
 }
 
 static void
+test_doorbell_bounds(void)
+{
+    REQUIRE(arena_open(&r));
+    for (uint32_t offset = 0; offset <= 12; offset += 4) {
+        vm_client_write32(&r.driver->client, DRV_BAR_UAR, offset, 0xffff);
+    }
+    CU_ASSERT(vm_host_count_logged(r.vm->host, "no CQ with") == 1
+              && vm_host_count_logged(r.vm->host, "ignoring a door") == 3);
+}
+
+/* The device's main thread takes no message meanwhile. */
+static void
+test_inbox_bounds(void)
+{
+    static struct vm_device dev = { .wake_fd = -1 };
+
+    REQUIRE(!gsi_init(&dev));
+    for (int i = 0; i <= 1024; i++) {
+        gsi_handle_message(&dev, &(struct port_msg_cm) { .size = 0 });
+    }
+    CU_ASSERT(dev.gsi.n_inbox == 1024);
+    gsi_uninit(&dev);
+}
+
+static void
 deliver_mad(void)
 {
     static const uint8_t zeros[256];
@@ -335,6 +369,8 @@ test_mad_receive_bounds(void)
 }
 
 const struct conf_case vm_bound_cases[] = {
+    CASE(test_doorbell_bounds, ON_VM | NOT_RELOADED | NOT_MAPPED),
+    CASE(test_inbox_bounds, ON_VM),
     CASE(test_srq_bounds, ON_VM | NOT_RELOADED),
     CASE(test_mad_receive_bounds, ON_VM | NOT_RELOADED),
     CASE(test_command_bounds, ON_VM | NOT_RELOADED),

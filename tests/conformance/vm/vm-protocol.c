@@ -16,6 +16,7 @@
 
 #include "conformance/vm/vm-arena.h"
 #include "frontend/vm/host/guest-memory.h"
+#include "frontend/vm/vm-private.h"
 #include "support/poke.h"
 
 #define BOTH (VFC_DMA_READ | VFC_DMA_WRITE)
@@ -225,6 +226,28 @@ test_client_descriptors_in_pieces(void)
               && !vm_client_send(c, m.words, sizeof m.words, fds, N_OF(fds))
               && vm_client_receive(c, &answer) == EBADF);
     CU_ASSERT(conf_roundtrip(&r.p) && count_copies(fd) == 1);
+    close(fd);
+}
+
+/* A file is mapped for reading first, and grows later. */
+static void
+test_client_maps_a_file_again(void)
+{
+    int fd = memfd_create("dimm", MFD_CLOEXEC);
+    char byte = 0;
+    struct arena r;
+
+    REQUIRE(arena_open(&r));
+    for (size_t i = 0; i < 3; i++) {
+        uint64_t addr = ARENA_HOLE + i * PAGE, offset = i / 2 * PAGE;
+
+        REQUIRE(!ftruncate(fd, (off_t) (offset + PAGE))
+                && !vm_client_dma_map(&r.driver->client, fd, offset, addr,
+                                      PAGE, i ? BOTH : VFC_DMA_READ));
+        guest_memory_write(&vm_host_device(r.vm->host)->memory.bus, addr, "x",
+                           1);
+        CHECK_ROW(i, pread(fd, &byte, 1, (off_t) offset) == 1 && byte, i > 0);
+    }
     close(fd);
 }
 
@@ -444,6 +467,7 @@ const struct conf_case vm_protocol_cases[] = {
     CASE(test_client_wrong_members, ON_VM),
     CASE(test_client_misses_registers, ON_VM | NOT_RELOADED),
     CASE(test_client_descriptors_in_pieces, ON_VM | NOT_RELOADED),
+    CASE(test_client_maps_a_file_again, ON_VM | NOT_RELOADED),
     CASE(test_client_too_many_files, ON_VM | NOT_RELOADED),
     CASE(test_client_wrong_descriptors, ON_VM),
     CASE(test_client_wrong_maps, ON_VM),

@@ -67,6 +67,9 @@ def test_ticket_foreign():
         fails(EACCES, busy.resume, ticket)      # Another session's.
     after = [shown(p)["tickets_refused"] for p in (Place.port1, Place.port2)]
     assert after == [before[0] + 4, before[1] + 2], (before, after)
+    stranger = Endpoint(Place.port2)
+    fails(EACCES, stranger.resume, qa[2])
+    stranger.close()
     a.close()
     wait_for("the session's end",
              lambda: len(shown(Place.port1)["sessions"]) == 2)

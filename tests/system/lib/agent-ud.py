@@ -203,6 +203,8 @@ def test_ud():
     for i in range(5000):       # More than are remembered.
         resolve(a, qa[0], gb, 0x100000 + i)
         assert resolved(a, qa[0], gb, 0x100000 + i) == (0, 0)
+    n = appctl("pvrdma/show", "--format=json").count("no-target")
+    assert n == 4096, n
     a.send(packet(DISCONNECT, struct.pack("=II", qa[0], 0)))
     b.close()
     assert struct.unpack_from("=I", a.notice(REVOKE)[3])[0] == ca[0]

@@ -8,7 +8,7 @@ import socket
 import struct
 
 import port_messages as pm
-from commands import appctl, ctl, on, scaled, wait_for
+from commands import ctl, scaled, wait_for
 from impostor import DATA, H1, QPN, Agent
 
 ID, OTHER_ID, GID = '05' * 16, '06' * 16, 'fd00::99'
@@ -154,15 +154,13 @@ class Dialogue(contextlib.ExitStack):
         self.own = dict(channel=self.guest.word('bound', 2))
 
 
-def add_host(n):
+def add_host(n, options=''):
+    """Gives h1, or the only host, a neighbour with a port and an uplink."""
     port = f'switch=dvs0 port=h{n}p1 host=h{n} claimed_at=1'
-    on('', *f'ip address add 10.1.0.5{n}/24 dev eth0'.split())
     ctl(*f"""-- create Host name=h{n} encap_ip="10.1.0.5{n}" encap_port={DATA}
         features:paths=hca -- create Uplink switch=dvs0 host=h{n} state=up
         name=u port=1 mtu=1024 gid="::ffff:10.9.0.2" link_layer=ethernet
         -- create Port switch=dvs0 name=h{n}p1 namespace=5{n}
         -- create Port_Binding {port} up=true hw_version=18 ids=namespace
-        options:hca=trusted
+        options:hca=trusted {options}
         -- create Port_Gid {port} gid="fd00::5{n}" type=rocev2""".split())
-    wait_for('the port', lambda: f'belongs to h{n}p1' in appctl(
-        'pvrdma/trace', 'h1p1', f'fd00::5{n}', host='h1'))

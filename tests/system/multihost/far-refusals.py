@@ -17,7 +17,8 @@ import sys
 sys.dont_write_bytecode = True
 import port_client                                      # noqa: E402
 import port_messages as pm                              # noqa: E402
-from commands import appctl, run_tests, scaled, vsctl, wait_for  # noqa: E402
+from commands import (                                  # noqa: E402
+    appctl, on, run_tests, scaled, vsctl, wait_for)
 from dialogue import (                                  # noqa: E402
     ANSWER, GID, ID, OTHER_ID, Dialogue, Host, add_host, flip)
 from far import pid_of, rundir                          # noqa: E402
@@ -223,15 +224,52 @@ def test_third_channel():
             assert 'guest bound' not in d.effects()
 
 
+def test_policy():
+    """h1p3 allows only the port of h0, whatever h9 says."""
+    for n in 0, 9:
+        with Dialogue(n, port='h1p3', qp_type=4) as d:
+            d.guest.say('attach', qpn=d.guest.qpn, mgid=pm.gid_of(GROUP))
+            d.effects()
+            d.host.say('mcast', **d.host.end, mgid=GROUP)
+            d.host.say('resolve', **d.host.end, **d.qpns, peer_gid=d.gid)
+            assert ('resolved' in d.effects()) == (not n)
+            assert len(d.host.last['members']['members']) == (not n)
+
+
+def test_changed_wishes():
+    """Only a wish that names the guest's QP is bound."""
+    with Dialogue(9) as d:
+        d.host_says('wish', 'open', wish := d.wish())
+        d.host.say('wish', **dict(wish, qp_type=3))
+        d.accept()
+        d.guest.say('connect', **d.peer)
+        d.third.say('unwish', **d.host.end, qpn=QPN)
+        d.host.say('bound', **d.channel, **d.qpns)
+        assert 'guest bound' not in d.effects() and 'bind' not in d.host.last
+        d.host_says('wish', 'bind', dict(wish, **d.channel), channel=OTHER_ID)
+
+
+def test_waiting():
+    """What a guest asks of a silent host does not pile up."""
+    with Dialogue(0, qp_type=4) as d:
+        silent = pm.gid_of('fd00::55')
+        for _ in range(65):
+            d.guest.say('cm', own_gid=d.guest.address, gid=silent)
+        assert f'cm {errno.ENOBUFS}' in d.guest.heard()
+
+
+def channel_name(guest):
+    """A guest can read it from the channel's ticket, and pass it on."""
+    return guest.last['channel'][-256:][96:112].hex()
+
+
 def test_local_channel():
-    """A guest can read a channel's name from its ticket, and pass it on."""
     with Dialogue(0) as d:
         for one, other in (d.guest, d.other), (d.other, d.guest):
             one.say('connect', qpn=one.qpn, gid=one.address,
                     peer_qpn=other.qpn)
         d.effects()
-        ticket = d.guest.last['channel'][-256:]
-        d.in_vain('close', channel=ticket[96:112].hex())
+        d.in_vain('close', channel=channel_name(d.guest))
 
 
 def test_shares():
@@ -385,6 +423,22 @@ def add_uplinks():
         'pvrdma/trace', 'h1p1', 'fd00::50', host='h1'), 10)
 
 
+def check_goals(d, made):
+    """A QP cannot leave for a channel that is unknown, or is another's."""
+    d.other.say('connect', qpn=d.other.qpn, gid=d.other.address,
+                peer_qpn=d.other.qpn)
+    d.effects()
+    for number, name in ((BITS_24, OTHER_ID),
+                         (d.other.word('channel'), channel_name(d.other))):
+        d.guest_says('hca-qp', 'hca-qp',
+                     dict(d.own, qpn=d.guest.qpn, peer_qpn=QPN, state=5,
+                          hca_qpn=9, goal=number))
+        assert 'goal' not in d.host.last['hca-qp']
+        d.host_says('hca-qp', 'guest hca-qp',
+                    {**d.pair, **made, 'state': 5, 'goal': name})
+        assert d.guest.word('hca-qp', 7) == d.own['channel']
+
+
 def test_offload():
     add_uplinks()
     for flags, port in (0, 'h1p1'), (pm.HCA, 'h1p2'):
@@ -404,13 +458,7 @@ def test_offload():
         d.guest_says('hca-qp', 'hca-qp',
                      dict(d.own, **made, qpn=d.guest.qpn, peer_qpn=QPN),
                      qpn=d.other.qpn, peer_qpn=1, channel=0)
-        d.guest_says('hca-qp', 'hca-qp',
-                     dict(d.own, qpn=d.guest.qpn, peer_qpn=QPN, state=5,
-                          hca_qpn=9, goal=BITS_24))
-        assert 'goal' not in d.host.last['hca-qp']
-        d.host_says('hca-qp', 'guest hca-qp',
-                    {**d.pair, **made, 'state': 5, 'goal': OTHER_ID})
-        assert d.guest.word('hca-qp', 7) == d.own['channel']
+        check_goals(d, made)
         d.guest_says('hca-key', 'hca-key', d.own, channel=0)
         d.host_says('hca-key', 'guest hca-key', d.host.last['hca-key'], op=11)
         d.in_vain('marks', d.channel, count=1, marks='00' * 12)
@@ -426,10 +474,14 @@ def test_offload():
         d.host_says('open', 'guest hca-channel',
                     d.opening(**UPLINK, from_session=OTHER_ID))
         d.in_vain('hca-qp', d.channel, d.qpns, made)
+        d.in_vain('moved', d.channel, d.qpns)
     with Dialogue(9, pm.HCA, high=1) as d:
         d.host_says('wish', 'open', d.wish(hca=True))
         d.in_vain('hca-key', d.opened(), op=1, rkey=0, hca_rkey=0, error=0,
                   qpn=0, peer_qpn=0, number=0)
+        for channel in range(200):      # The guest guesses the number.
+            d.guest.say('hca-key', channel=channel)
+        assert not d.effects()
         d.host.say('open', **d.ends('wish'), **d.opened(**UPLINK))
         assert 'guest hca-channel' not in d.effects()
         d.host_says('opened', 'guest hca-channel', d.opened(**UPLINK),
@@ -480,7 +532,12 @@ def test_transport():
 
 port_client.Place.rundir = rundir('h1')
 vsctl('set Interface h1p1 options:trust=host -- remove Interface h1p2 options '
-      'trust -- set Interface h1p2 options:max-channels=6', host='h1')
-add_host(0)
-add_host(9)
+      'trust -- set Interface h1p2 options:max-channels=6 -- add-port dvs0 '
+      'h1p3 -- set Interface h1p3 type=pvrdma '
+      'other_config:pvrdma-allowed-peers=h0p1', host='h1')
+for number in 0, 5, 9:
+    on('', *f'ip address add 10.1.0.5{number}/24 dev eth0'.split())
+    add_host(number)
+wait_for('the ports', lambda: 'belongs to h9p1' in appctl(
+    'pvrdma/trace', 'h1p3', 'fd00::59', host='h1', check=False))
 run_tests(globals(), sys.argv[1:])

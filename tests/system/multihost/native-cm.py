@@ -11,7 +11,8 @@ import sys
 sys.dont_write_bytecode = True
 import port_client                                      # noqa: E402
 import port_messages as pm                              # noqa: E402
-from commands import ctl, scaled, vsctl, wait_for       # noqa: E402
+from commands import appctl, ctl, scaled, vsctl, wait_for   # noqa: E402
+from dialogue import add_host                           # noqa: E402
 
 REQ, REP, RTU, REJ = 1, 2, 3, 4
 REVOKE, CM, LISTENED = 6, 7, 8
@@ -71,6 +72,7 @@ def check_guest(bed):
     for wrong in dict(gid=STRANGER), dict(own_gid=bed.guest.address):
         assert (CM, REQ) not in bed.guest_says(cm(REQ, **wrong))
         assert bed.guest_says(cm(RTU, **wrong)) == {'cm', (REVOKE, 0)}
+    bed.guest.say('hca-key', channel=bed.guest.word('hca-channel'))
     for kind in REQ, REP, RTU:
         assert bed.guest_says(cm(kind)) == {(CM, kind)}
 
@@ -85,13 +87,15 @@ def check_guest(bed):
 def test_gateway():
     """Only a VM's device is sent to a gateway, and only if it can follow."""
     ctl('--wait=hosts native-add dvs0 10.9.0.51 protocol=nvme')
+    vsctl(f'set Open_vSwitch . external_ids:pvrdma-vm-user={os.getuid()}')
     port_client.set_options('p2', ip='10.9.0.18')
     valid = dict(own_gid=pm.gid_of('10.9.0.18'), gid=STRANGER, flags=FOLLOWS)
     for flags, change in ((0, {}), (pm.VM, dict(flags=0)),
-                          (pm.VM, dict(service=0x1111000))):
+                          (pm.VM, dict(service=0x1111000)), (pm.VM, {})):
         with pm.Guest('p2', flags) as guest:
             guest.say('cm', **cm(REQ, **{**valid, **change}))
-            assert guest.heard() == {f'cm {errno.EOPNOTSUPP}'}, change
+            assert (f'cm {errno.EOPNOTSUPP}' in guest.heard()) == bool(
+                change or not flags), change
 
 
 def test_refusals():
@@ -100,7 +104,10 @@ def test_refusals():
                           ({}, {'cm-listen'}),
                           (dict(error=errno.EADDRINUSE), set())):
         assert bed.helper_says(LISTENED, values) == found, values
-    for gid in STRANGER, bed.guest.address:
+    add_host(0)
+    wait_for('path hca', lambda: 'verdict: hca' in appctl(
+        'pvrdma/trace', 'p1', 'fd00::50'), 5)
+    for gid in STRANGER, bed.guest.address, pm.gid_of('fd00::50'):
         assert bed.helper_says(CM, cm(REQ, gid=gid)) == {(CM, REQ)}
     assert bed.helper_says(CM, cm(REQ, own=b'')) == {'cm'}
     check_guest(bed)

@@ -142,6 +142,13 @@ test_gateway_refuses(void)
     CU_ASSERT(nvme_decode_request((uint8_t[76]) { [6] = 31 }, 75, &request));
     CU_ASSERT(nvme_decode_request((uint8_t[76]) { 1, [6] = 31 }, 76,
                                   &request));
+    for (int depth = 1; depth <= NVME_MAX_DEPTH + 1; depth++) {
+        const uint8_t data[76] = { [6] = (depth - 1) % 256,
+                                   (depth - 1) / 256 };
+
+        CU_ASSERT(!nvme_decode_request(data, sizeof data, &request)
+                  == (depth > 1 && depth <= NVME_MAX_DEPTH));
+    }
     for (int fault = 0; fault < 6; fault++) {
         bed_start();
         send_as(fault == 5 ? LIST : KEYED, READ, 1, MOST + (fault == 4));

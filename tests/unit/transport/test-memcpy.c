@@ -76,6 +76,22 @@ send_to_1(unsigned int op, unsigned int flags, uint32_t size, uint32_t psn)
                                iov, size ? 2 : 0, size);
 }
 
+/* This is the first test, so the message is in the first slot. */
+static void
+test_memcpy_end_of_pool(void)
+{
+    struct transport_rx rx;
+
+    CU_ASSERT(!send_to_1(CHAN_OP_SEND, 3, 2048, 0));
+    for (int over = 1; over >= 0; over--) {
+        uint32_t start = CHAN_POOL_GRANULES - 2048 / CHAN_POOL_GRANULE + over;
+
+        memcpy(shm->dir[0].ring[0].body, &start, sizeof start);
+        CU_ASSERT(lanes[1]->ops->peek(lanes[1], &rx) == (over ? EPROTO : 0));
+    }
+    lanes[1]->ops->consume(lanes[1], &rx);
+}
+
 /* Random sizes, with what the ring and the pool have room for. */
 static void
 test_memcpy_honest_peer(void)
@@ -137,9 +153,6 @@ take_hostile(int n)
         error = lanes[1]->ops->peek(lanes[1], &rx);
         if (!error) {
             CU_ASSERT_FATAL(rx.length <= CHAN_MAX_SEGMENT);
-            CU_ASSERT(!(chan_flags(rx.hdr.w0) & CHAN_POOL)
-                      || rx.payload + rx.length
-                         <= shm->dir[0].pool + sizeof shm->dir[0].pool);
             uint32_t cut = rx.length ? test_random() % (rx.length + 1) : 0;
             lanes[1]->ops->copy(lanes[1], &rx, 0, out, cut);
             lanes[1]->ops->copy(lanes[1], &rx, cut, out + cut,
@@ -232,6 +245,7 @@ test_add_memcpy(void)
 {
     CU_pSuite suite = CU_add_suite("memcpy", set_up, tear_down);
     CU_ADD_TEST(suite, test_memcpy_refuses_wrong_size);
+    CU_ADD_TEST(suite, test_memcpy_end_of_pool);
     CU_ADD_TEST(suite, test_memcpy_honest_peer);
     CU_ADD_TEST(suite, test_memcpy_garbage_in_ring);
     CU_ADD_TEST(suite, test_memcpy_hostile_headers);

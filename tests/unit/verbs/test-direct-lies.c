@@ -181,6 +181,30 @@ test_direct_checks_requests(void)
     CU_ASSERT(!executes(WR_RDMA_WRITE));
 }
 
+/* The peer would fetch a SEND from the region that the request names. */
+static void
+test_direct_checks_references(void)
+{
+    static const struct chan_reth rows[] = {
+        { IOVA, 1, SIZE }, { IOVA, 2, SIZE }, { IOVA + 1, 1, SIZE },
+        { IOVA - 1, 1, 1 },
+    };
+    static struct direct_owner owner;
+    static struct direct_users users;
+    static struct direct_device direct = { .owner = &owner };
+
+    publish((struct poke[N_POKES]) { SET(entry.serial, 0) });
+    owner.table = (void *) the_link.views[DIRECT_SLOT_TABLE].base;
+    owner.keepers[0].qp = &qp;
+    the_link.users = &users;
+    device.direct = &direct;
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        CHECK_ROW(i, copy_can_refer(bypass, &qp, &rows[i]), !i);
+    }
+    users.mapped[DIRECT_FIRST_FILE]++;
+    CU_ASSERT(!copy_can_refer(bypass, &qp, rows));
+}
+
 /* An access beyond the end of a file would raise SIGBUS. */
 static void
 test_direct_checks_files(void)
@@ -231,6 +255,7 @@ main(void)
     CU_pSuite suite = CU_add_suite("direct-lies", NULL, NULL);
     CU_ADD_TEST(suite, test_direct_checks_each_member);
     CU_ADD_TEST(suite, test_direct_checks_requests);
+    CU_ADD_TEST(suite, test_direct_checks_references);
     CU_ADD_TEST(suite, test_direct_checks_files);
     return cunit_run();
 }

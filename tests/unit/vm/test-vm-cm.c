@@ -583,6 +583,7 @@ test_cm_datagrams(void)
         put(8, 3, GUEST_QPN);
         put(20, 4, 99);
         send_mad();
+        send_mad();
         for (int i = 0; i < 2; i++) {
             CU_ASSERT(refuse ? peer_gets(CM_MSG_REJ) && msg.reason == 8
                       : peer_gets(CM_MSG_REP) && ntohl(msg.qkey) == 99
@@ -1002,6 +1003,28 @@ test_cm_values_beyond_bounds(void)
     }
 }
 
+/* Only a request that nobody has answered goes to a gateway, and only once. */
+static void
+test_cm_late_redirections(void)
+{
+    static const char *const scripts[] = { "q", "qK", "qj" };
+
+    for (size_t i = 0; i < sizeof scripts / sizeof *scripts; i++) {
+        play(scripts[i]);
+
+        struct port_msg_cm in = out;
+        in.hdr.flags = PORT_CM_REDIRECT;
+        for (int again = 0; again < 3; again++) {
+            in.data[offsetof(struct cm_msg, from)] += again / 2;
+            drain();
+            cm_proxy_from_peer(proxy, &in);
+            CHECK_ROW(i, quiet(), i || again);
+        }
+        begin_mad(REJ, GUEST_ID, number);
+        CHECK_ROW(i, cm_proxy_is_redirected(proxy, mad, own, peer), !i);
+    }
+}
+
 /* A sum counts only for the established connections of its sender. */
 static void
 test_cm_sums_of_others(void)
@@ -1064,6 +1087,7 @@ main(void)
     CU_ADD_TEST(suite, test_cm_other_connections);
     CU_ADD_TEST(suite, test_cm_values_beyond_bounds);
     CU_ADD_TEST(suite, test_cm_sums_of_others);
+    CU_ADD_TEST(suite, test_cm_late_redirections);
     int status = cunit_run();
     cm_proxy_destroy(proxy);
     return status;
