@@ -152,6 +152,20 @@ def test_errors():
                                                    '--format=json')
 
 
+def test_lowered_limits():
+    """A VM above a limit gets no more, and may not leave: it could not get
+    its objects again."""
+    for kind, option in enumerate(('max-qp', 'max-cq', 'max-mr'), 1):
+        with Guest('p2', pm.VM | pm.LEAVE) as guest:
+            guest.lease(kind, count=20)
+            port_client.set_options('p2', **{option: 10})
+            assert answers(guest, 'lease', kind=kind) == {
+                f'lease {errno.ENOMEM}'}, option
+            answers(guest, 'vm-leave')
+            assert guest.word('vm-leave') == errno.ENOSPC, option
+            port_client.set_options('p2', **{option: 1000})
+
+
 def test_others_qps():
     for name in ('connect', 'disconnect', 'resolve', 'attach', 'detach',
                  'release'):

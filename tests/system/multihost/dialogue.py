@@ -92,6 +92,12 @@ class Dialogue(contextlib.ExitStack):
         assert not (found := self.effects() - {'guest answer'}), (method,
                                                                   found)
 
+    def flood(self, method, params):
+        """Sends more than may wait for the guest, which reads none of it."""
+        for _ in range(5000):
+            self.host.say(method, **params)
+        self.host.heard()
+
     def ends(self, asked):
         return dict(switch='dvs0', from_port=self.host.end['port'],
                     from_session=ID, from_gid=self.host.gid, to_gid=self.gid,

@@ -162,6 +162,8 @@ def test_following():
             d.host.say('bind', **d.channel, **d.qpns)
             assert d.effects() & {'unbind', 'guest bound'} == {'unbind'}
         d.host.say('wish', **dict(params, peer_gid=d.gid))
+        d.effects()
+        d.third.say('unwish', **d.host.end, qpn=QPN)
         d.bind('bind', binding=1)
         d.host.say('answer', **answer)
         assert not d.effects()
@@ -223,6 +225,16 @@ def test_third_channel():
             d.host.say(method, **d.channel, **d.qpns)
             assert 'guest bound' not in d.effects()
 
+    # Nor does it get datagrams by the name of the other host's session.
+    with Dialogue(0, qp_type=4) as d:
+        d.guest_says('resolve', 'resolve', d.peer)
+        d.third.last['resolve'] = asked = d.host.last['resolve']
+        d.host_says('resolved', 'want', dict(asked, target=ID))
+        d.host, d.third = d.third, d.host
+        d.host_says('want', 'open', d.ends('resolve'))
+        d.accept()
+        assert not ('resolved' in d.guest.last and d.guest.word('resolved', 7))
+
 
 def test_policy():
     """h1p3 allows only the port of h0, whatever h9 says."""
@@ -243,7 +255,6 @@ def test_changed_wishes():
         d.host.say('wish', **dict(wish, qp_type=3))
         d.accept()
         d.guest.say('connect', **d.peer)
-        d.third.say('unwish', **d.host.end, qpn=QPN)
         d.host.say('bound', **d.channel, **d.qpns)
         assert 'guest bound' not in d.effects() and 'bind' not in d.host.last
         d.host_says('wish', 'bind', dict(wish, **d.channel), channel=OTHER_ID)
@@ -474,7 +485,7 @@ def test_offload():
         d.host_says('open', 'guest hca-channel',
                     d.opening(**UPLINK, from_session=OTHER_ID))
         d.in_vain('hca-qp', d.channel, d.qpns, made)
-        d.in_vain('moved', d.channel, d.qpns)
+        d.in_vain('hca-qp', d.channel, d.qpns, made, state=8, error=errno.EIO)
     with Dialogue(9, pm.HCA, high=1) as d:
         d.host_says('wish', 'open', d.wish(hca=True))
         d.in_vain('hca-key', d.opened(), op=1, rkey=0, hca_rkey=0, error=0,
@@ -488,6 +499,23 @@ def test_offload():
                     **WRONG_UPLINK)
         d.in_vain('opened', d.opened(**UPLINK))
         d.in_vain('want-lane', d.channel, lanes=1)
+
+
+def test_floods():
+    """What a guest says through its host costs the peer at most the channel,
+    and never its session."""
+    add_uplinks()
+    for method in 'hca-key', 'hca-qp':
+        with Dialogue(0, pm.HCA, high=1) as d:
+            d.host.say('wish', **d.wish(hca=True))
+            d.host_says('open', 'guest hca-channel', d.opening(**UPLINK))
+            d.bind('bind')
+            params = dict(d.pair, state=1, hca_qpn=9, psn=0, error=0, to=0)
+            if method == 'hca-key':
+                params.update(op=10, rkey=1, hca_rkey=0, number=0)
+            d.flood(method, params)
+            assert d.effects() & {'guest end', 'guest revoke'} == {
+                'guest revoke'}, method
 
 
 def test_transport():
@@ -528,6 +556,8 @@ def test_transport():
         d.host_says('transport-opened', 'guest transport',
                     dict(attempt, **END), attempt=attempt['attempt'] + 1,
                     lane=1, mtu=1000)
+        d.flood('transport-opened', dict(attempt, **END))
+        assert 'guest end' not in d.effects()
 
 
 port_client.Place.rundir = rundir('h1')

@@ -378,7 +378,8 @@ far_transport_handle_opened(struct channel *c, const struct json *params)
 {
     struct port_msg_transport msg = { .op = PORT_TRANSPORT_CONNECT };
 
-    if (c->far->driver && parse_made(params, &msg) && is_current(c, &msg)) {
+    if (c->far->driver && parse_made(params, &msg) && is_current(c, &msg)
+        && !session_is_flooded(far_own_session(c))) {
         struct far_transport_lane *l = lane_of(c, msg.lane);
 
         l->mtu = MIN(l->mtu, msg.mtu);

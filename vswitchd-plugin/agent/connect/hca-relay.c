@@ -206,6 +206,22 @@ hca_relay_handle_key(struct session *s, const struct port_msg_hdr *hdr,
     }
 }
 
+/* Sends the other end's 'msg' to our end of 'c'.  None may be lost, so a flood
+ * revokes 'c' before it would end the session.  Returns false then. */
+static bool
+deliver(struct channel *c, const struct port_msg_hdr *msg)
+{
+    static const char reason[] = "one end says more than the other reads";
+    struct session *s = far_own_session(c);
+
+    if (session_is_flooded(s)) {
+        channel_revoke(c, reason, reason, false);
+        return false;
+    }
+    session_send(s, msg, msg->size, NULL, 0);
+    return true;
+}
+
 void
 hca_relay_take_qp(struct channel *c, const struct json *params)
 {
@@ -237,7 +253,9 @@ hca_relay_take_qp(struct channel *c, const struct json *params)
         note_unfit(w, c, msg.error);
         return;
     }
-    session_send(s, &msg, sizeof msg, NULL, 0);
+    if (!deliver(c, &msg.hdr)) {
+        return;
+    }
     w->peer_hca_qpn = takes_requests(msg.state) ? msg.hca_qpn : 0;
     note_left(w, c, msg.state, msg.goal);
     if (msg.state == PORT_HCA_QP_FAILED && w->channel == c) {
@@ -264,7 +282,7 @@ hca_relay_take_key(struct channel *c, const struct json *params)
                      c->far->host);
         return;
     }
-    session_send(far_own_session(c), &msg, sizeof msg, NULL, 0);
+    deliver(c, &msg.hdr);
 }
 
 /* The other host has given 'c' up. */

@@ -488,12 +488,25 @@ make_room(struct port *port, size_t n_fds)
     }
 }
 
+static size_t
+get_queue_limit(const struct session *s)
+{
+    return SESSION_MAX_QUEUE + SESSION_QUEUE_PER_WISH * hmap_count(&s->wishes);
+}
+
+/* Returns true if so much waits for 's' that a peer's further messages would
+ * soon end the session. */
+bool
+session_is_flooded(const struct session *s)
+{
+    return s->n_queued >= get_queue_limit(s) - SESSION_MAX_QUEUE / 4;
+}
+
 static void
 enqueue(struct session *s, const void *data, size_t size, const int fds[],
         size_t n_fds)
 {
-    size_t limit = SESSION_MAX_QUEUE
-                   + SESSION_QUEUE_PER_WISH * hmap_count(&s->wishes);
+    size_t limit = get_queue_limit(s);
 
     if (s->n_queued >= limit) {
         session_violation(s, "%"PRIuSIZE" messages wait and it does not read",

@@ -126,6 +126,7 @@ void session_send(struct session *, const void *packet, size_t size,
 void session_send_error(struct session *, const struct port_msg_hdr *request,
                         int error);
 bool session_is_behind(struct session *);
+bool session_is_flooded(const struct session *);
 bool session_has_read_all(const struct session *);
 bool session_has_unread(const struct session *);
 void session_kill(struct session *);

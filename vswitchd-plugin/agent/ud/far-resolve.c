@@ -158,7 +158,11 @@ far_resolve_host_up(const char *host)
 static bool
 is_for(const struct resolve *r, const struct channel *c)
 {
+    /* A channel that its other host has ended names no host. */
+    const char *host = far_channel_get_host(c);
+
     return r->found && channel_has_session(c, r->session)
+           && (!host[0] || !strcmp(r->far.host, host))
            && !memcmp(r->far.session, far_channel_get_session(c),
                       TICKET_ID_SIZE);
 }
