@@ -23,6 +23,7 @@
 #include <sys/syscall.h>
 
 #include "agent/channel/far-channel-private.h"
+#include "agent/channel/far-hca.h"
 #include "agent/config/host-config.h"
 #include "agent/config/ovs-view.h"
 #include "agent/connect/wish.h"
@@ -683,7 +684,11 @@ check_channels(const struct host *except)
             FUZZ_CHECK(port != guests[ISOLATED].port);
             FUZZ_CHECK(port->n_channels <= port->options.max_channels);
             FUZZ_CHECK(!c->hca || port->options.hca_trusted);
-            n += h == except ? 0 : 1 + ovs_list_size(&c->wishes);
+
+            /* The next recheck ends such a channel, whoever causes that. */
+            bool is_given_up = c->hca
+                               && (c->hca->stale || far_hca_get_problem(c));
+            n += h == except ? 0 : !is_given_up + ovs_list_size(&c->wishes);
         }
     }
     return n;
