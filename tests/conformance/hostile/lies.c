@@ -226,6 +226,37 @@ test_lies_name_another_pd(void)
     b->pd = own;
 }
 
+/* Each request would bind, or invalidate, across two PDs. */
+static void
+test_lies_cross_pds_in_a_window(void)
+{
+    for (int i = 0; i < 2; i++) {
+        struct conf_pair other;
+        struct windowed w;
+        struct mw *mw = NULL;
+
+        REQUIRE(conf_windowed_open(&w, QP_RC, MW_TYPE_2)
+                && conf_bind_usual(&w, RIGHTS));
+        struct conf_ep *b = w.p.b;
+        struct pd *own = b->pd;
+
+        REQUIRE(!pd_alloc(b->device, NULL, &b->pd)
+                && conf_pair_more(&w.p, &other, NULL)
+                && !mw_alloc(b->pd, MW_TYPE_2, NULL, &mw));
+        if (i) {
+            conf_post_bind(other.qb, mw, w.mr, (uintptr_t) b->buf, 8, 0, 1);
+        } else {
+            conf_post(other.qb, &(struct conf_wr) {
+                .wr_id = 1, .opcode = WR_LOCAL_INV, .imm = mw_key(w.mw) });
+        }
+        CU_ASSERT(conf_expect(b, 1, WC_MW_BIND_ERR));
+        conf_qp_destroy(b, other.qb);
+        CU_ASSERT(!mw_dealloc(mw) && !pd_dealloc(b->pd));
+        b->pd = own;
+        conf_cleanup();
+    }
+}
+
 /* These ends share no memory, so not even a right reference is fetched. */
 static void
 test_lies_in_references(void)
@@ -318,6 +349,7 @@ const struct conf_case lie_cases[] = {
     CASE(test_lies_in_references, ON_MEMCPY),
     CASE(test_lies_to_a_failed_qp, ON_MEMCPY),
     CASE(test_lies_to_a_uc_qp, ON_MEMCPY),
+    CASE(test_lies_cross_pds_in_a_window, ON_MEMCPY),
     CASE(test_lies_split_an_atomic, ON_MEMCPY),
     CASE(test_lies_in_requests, ON_MEMCPY),
     CASE(test_lies_fill_the_replies, ON_MEMCPY),

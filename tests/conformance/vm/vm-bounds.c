@@ -288,6 +288,36 @@ test_srq_bounds(void)
     CU_ASSERT(vm_host_has_logged(r.vm->host, "has 9 SGEs"));
 }
 
+/* The tables have no free handle, and then the device has no memory. */
+static void
+test_table_bounds(void)
+{
+    struct drv_pd pd, another;
+    struct drv_srq srq;
+    struct drv_cq cq;
+    struct drv_mr mr;
+
+    REQUIRE(arena_open(&r) && !vm_driver_create_pd(&r.driver->kernel, &pd));
+    struct vm_device *dev = vm_host_device(r.vm->host);
+    struct vm_table *tables[] = { &dev->pds, &dev->cqs, &dev->srqs,
+                                  &dev->mrs };
+    for (size_t i = 0; i < N_OF(tables); i++) {
+        uint32_t first = tables[i]->first;
+
+        tables[i]->first = tables[i]->size;
+        CHECK_ROW(i, i == 0 ? vm_driver_create_pd(&r.driver->kernel, &another)
+                     : i == 1 ? vm_driver_create_cq(&r.driver->kernel, 4, &cq)
+                     : i == 2 ? vm_driver_create_srq(&pd, 4, 1, &srq)
+                     : vm_driver_create_dma_mr(&pd, &mr), EREMOTEIO);
+        tables[i]->first = first;
+    }
+
+    uint64_t n_bytes = dev->n_bytes;
+    dev->n_bytes = VM_MAX_BYTES;
+    CU_ASSERT(vm_driver_create_cq(&r.driver->kernel, 4, &cq) == EREMOTEIO);
+    dev->n_bytes = n_bytes;
+}
+
 static void
 test_doorbell_bounds(void)
 {
@@ -370,6 +400,7 @@ test_mad_receive_bounds(void)
 
 const struct conf_case vm_bound_cases[] = {
     CASE(test_doorbell_bounds, ON_VM | NOT_RELOADED | NOT_MAPPED),
+    CASE(test_table_bounds, ON_VM | NOT_RELOADED),
     CASE(test_inbox_bounds, ON_VM),
     CASE(test_srq_bounds, ON_VM | NOT_RELOADED),
     CASE(test_mad_receive_bounds, ON_VM | NOT_RELOADED),

@@ -160,7 +160,7 @@ class Dialogue(contextlib.ExitStack):
         self.own = dict(channel=self.guest.word('bound', 2))
 
 
-def add_host(n, options=''):
+def add_host(n, prefix='fd00', options=''):
     """Gives h1, or the only host, a neighbour with a port and an uplink."""
     port = f'switch=dvs0 port=h{n}p1 host=h{n} claimed_at=1'
     ctl(*f"""-- create Host name=h{n} encap_ip="10.1.0.5{n}" encap_port={DATA}
@@ -169,4 +169,5 @@ def add_host(n, options=''):
         -- create Port switch=dvs0 name=h{n}p1 namespace=5{n}
         -- create Port_Binding {port} up=true hw_version=18 ids=namespace
         options:hca=trusted {options}
-        -- create Port_Gid {port} gid="fd00::5{n}" type=rocev2""".split())
+        -- create Port_Gid {port} gid="{prefix}::5{n}"
+        type=rocev2""".split())

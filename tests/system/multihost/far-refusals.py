@@ -248,6 +248,16 @@ def test_policy():
             assert len(d.host.last['members']['members']) == (not n)
 
 
+def test_gateway():
+    """The gateway on h7 may answer the VM, but may not connect to it."""
+    with Dialogue(0) as d:
+        d.host = Host(7)
+        d.guest_says('cm-listen', 'guest cm-listen', dict(service=1))
+        d.host_says('cm', 'guest cm', dict(
+            d.host.end, gid='fe80::57', endpoint=ID, peer_gid=d.gid, service=1,
+            peer='31' + '00' * 15, tries=0, size=1, data='01'), peer='00' * 16)
+
+
 def test_changed_wishes():
     """Only a wish that names the guest's QP is bound."""
     with Dialogue(9) as d:
@@ -565,6 +575,7 @@ vsctl('set Interface h1p1 options:trust=host -- remove Interface h1p2 options '
       'trust -- set Interface h1p2 options:max-channels=6 -- add-port dvs0 '
       'h1p3 -- set Interface h1p3 type=pvrdma '
       'other_config:pvrdma-allowed-peers=h0p1', host='h1')
+add_host(7, 'fe80', 'options:gateway-for=h1p1')
 for number in 0, 5, 9:
     on('', *f'ip address add 10.1.0.5{number}/24 dev eth0'.split())
     add_host(number)

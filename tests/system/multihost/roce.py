@@ -2,6 +2,7 @@
 # Copyright (c) 2026 The ovs-pvrdma authors.
 """Path roce, in a sandbox with --ethernet.  The VM is on h1p1."""
 import contextlib
+import errno
 import json
 import os
 import re
@@ -11,9 +12,11 @@ import sys
 import threading
 from pathlib import Path
 
+import port_client
+import port_messages as pm
 from commands import ctl, on, run_tests, try_ctl, vsctl, wait_for
 from ctl import refused
-from far import pid_of, restart
+from far import pid_of, restart, rundir
 from played_vm import IO, Vm, exact
 from roce_wire import (REPLY, REQUEST, Nic, WholeWire, Wire, arp, datagram,
                        mac_of)
@@ -77,6 +80,18 @@ def running(options=''):
         yield vm
 
 
+def check_process_beside_vm():
+    """It can neither send by the VM's tap, nor report that tap as broken."""
+    port_client.Place.rundir = rundir('h1')
+    with pm.Guest('h1p1', qp_type=4) as guest:
+        for channel in range(20):
+            guest.say('broken', channel=channel)
+        guest.say('resolve', qpn=guest.qpn, gid=pm.gid_of(ARRAY), gid_index=1)
+        assert guest.heard() == {'resolved'}
+        assert guest.word('resolved', 8) >> 16 == errno.EOPNOTSUPP
+    assert 'the tap has failed' not in ask('history')
+
+
 def test_refusals():
     with played('h1p1', OWN, 'initiator'):
         traces('or an uplink of type=roce')
@@ -89,6 +104,7 @@ def test_refusals():
         on('h1', 'timeout', '60', 'pvrdma-run', '--port', 'h1p1', '--',
            'rping', '-c', '-a', ARRAY, check=False)
         shows('history', "path roce is for the port's VM")
+        check_process_beside_vm()
 
         vsctl('add-port dvs0 nic -- set Interface nic type=internal '
               f'external_ids:attached-mac=\'"{mac_of(OWN).hex(":")}"\'')

@@ -73,6 +73,12 @@ test_ticket_key_file(void)
     CU_ASSERT_EQUAL(chmod(path, 0644), 0);
     CU_ASSERT_EQUAL(host_key_load(path, 0, &b, &created), EPERM);
     CU_ASSERT_EQUAL(chmod(path, 0600), 0);
+    CU_ASSERT_EQUAL(host_key_load(dir, 0, &b, &created), EPERM);
+    if (!geteuid() && !chown(path, 1, -1)) {
+        CU_ASSERT_EQUAL(host_key_load(path, 0, &b, &created), EPERM);
+        CU_ASSERT_EQUAL(host_key_load(path, 1, &b, &created), 0);
+        CU_ASSERT_EQUAL(chown(path, 0, -1), 0);
+    }
     CU_ASSERT_EQUAL(truncate(path, 5), 0);
     CU_ASSERT_EQUAL(host_key_load(path, 0, &b, &created), EINVAL);
     unlink(path);
