@@ -731,6 +731,8 @@ run_step(struct fuzz_input *in)
             host_open(&s, &(struct fuzz_input) { .left = 0 });
         }
 
+        run_agent();            /* Guests' answers to the last step. */
+
         size_t n_others = check_channels(s.host);
         host_send(&s, &methods[op], in);
         run_agent();
