@@ -294,5 +294,5 @@ def run(tests, argv):
     that are named in argv[5:], or all; argv[1:5] are the run directory, two
     ports and the command that restarts the agent."""
     Place.rundir, Place.port1, Place.port2, Place.restart = argv[1:5]
-    run_tests(tests, argv[5:] or sorted(name[5:] for name in tests
-                                        if name.startswith("test_")))
+    run_tests(tests, sorted(argv[5:] or [name[5:] for name in tests
+                                         if name.startswith("test_")]))

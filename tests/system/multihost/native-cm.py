@@ -84,7 +84,7 @@ def check_guest(bed):
     wait_for('the backlog', lambda: not bed.effects())
 
 
-def test_gateway():
+def check_gateway():
     """Only a VM's device is sent to a gateway, and only if it can follow."""
     ctl('--wait=hosts native-add dvs0 10.9.0.51 protocol=nvme')
     vsctl(f'set Open_vSwitch . external_ids:pvrdma-vm-user={os.getuid()}')
@@ -117,6 +117,7 @@ def test_refusals():
     wait_for('the refusal',
              lambda: bed.helper_says(CM, cm(REQ, own=b'')) == {(CM, REQ)})
     assert 'helper ends' in bed.helper_says(CM, cm(REQ), version=2)
+    check_gateway()
 
 
 port_client.run(globals(), sys.argv)
