@@ -286,7 +286,7 @@ def test_floods():
         return (f'cm {errno.ENOBUFS}' in guest.heard()
                 and not guest.word('cm', 19))
 
-    with Guest('p1') as guest:
+    with Guest('p3') as guest:          # No VM is awaited on this port.
         wait_for('a request that comes back', is_untried, 5)
 
     port_client.set_options('p3', max_sessions=500, max_channels=2000,

@@ -211,7 +211,8 @@ hca_relay_handle_key(struct session *s, const struct port_msg_hdr *hdr,
 static bool
 deliver(struct channel *c, const struct port_msg_hdr *msg)
 {
-    static const char reason[] = "one end says more than the other reads";
+    static const char reason[] = "a program is stopped, or a peer floods it; "
+                                 "resume it or end that peer, and reconnect";
     struct session *s = far_own_session(c);
 
     if (session_is_flooded(s)) {
