@@ -236,8 +236,6 @@ libpvrdma_la_SOURCES = \
 	lib/transport/ring.h \
 	lib/transport/tcp-private.h \
 	lib/transport/tcp-rx.c \
-	lib/transport/tcp-splice.c \
-	lib/transport/tcp-splice.h \
 	lib/transport/tcp-tx.c \
 	lib/transport/tcp.c \
 	lib/transport/transport-provider.h \

@@ -11,7 +11,6 @@
  * copy_small() is for sizes where a call of memcpy() costs more than the copy;
  * copy_large() for payload;
  * copy_to_reader() for many bytes that another processor waits for;
- * copy_past_caches() for many that nobody here reads again;
  * copy_tail() is for memory on whose last byte somebody spins. */
 
 #include <stdatomic.h>
@@ -19,9 +18,6 @@
 #include <stddef.h>
 #include <stdint.h>
 #include <string.h>
-#ifdef __SSE2__
-#include <emmintrin.h>
-#endif
 
 #include "base/cpu.h"
 #include "base/spinlock.h"
@@ -120,35 +116,6 @@ copy_to_reader(void *dst, const void *src, size_t size)
     } else {
         copy_large(dst, src, size);
     }
-}
-
-/* Copies 'size' bytes to memory that this processor does not look at again.
- * Non-temporal stores neither fetch what they overwrite, from wherever it was
- * read last, nor push the source out of the caches. */
-static inline void
-copy_past_caches(uint8_t *dst, const uint8_t *src, size_t size)
-{
-#ifdef __SSE2__
-    if (size >= 1024) {
-        size_t head = -(uintptr_t) dst % 64;
-        size_t end = head + (size - head) / 64 * 64;
-
-        memcpy(dst, src, head);
-        for (size_t i = head; i < end; i += 64) {
-            __m128i line[4];
-
-            memcpy(line, src + i, sizeof line);
-#pragma GCC unroll 4
-            for (size_t j = 0; j < 4; j++) {
-                _mm_stream_si128((__m128i *) (void *) (dst + i) + j, line[j]);
-            }
-        }
-        _mm_sfence();
-        memcpy(dst + end, src + end, size - end);
-        return;
-    }
-#endif
-    copy_large(dst, src, size);
 }
 
 /* Stores the last 'size' <= 8 bytes of a message, from private memory at

@@ -8,7 +8,7 @@
  *
  *     tcp.c       open, resume, close, socket options, silence
  *     tcp-rx.c    from the stream to messages
- *     tcp-tx.c    from messages to the stream, much of it by tcp-splice.h
+ *     tcp-tx.c    from messages to the stream
  *
  * Everything belongs to the lane's holder. */
 
@@ -19,7 +19,6 @@
 
 #include "base/syscalls.h"
 #include "base/tcp-silence.h"
-#include "transport/tcp-splice.h"
 #include "transport/transport-provider.h"
 #include "wire/chan-stream.h"
 
@@ -46,8 +45,6 @@ struct tcp_rx {
     uint64_t total;             /* Bytes received... */
     uint64_t sure;              /* ...and that will be: what is known to be
                                  * under way. */
-    uint64_t receipt_at;        /* 'total' from which a receipt is owed;
-                                 * UINT64_MAX: the peer has not asked. */
     uint64_t asleep_ns;         /* When somebody slept last... */
     uint64_t asleep_total;      /* ...and 'total' then. */
     uint32_t idle;              /* Looks in a row that found nothing. */
@@ -95,30 +92,17 @@ struct tcp_tx {
                                                  * memory. */
 };
 
-/* How much a stream has carried, and what splices it. */
-struct tcp_flow {
-    uint64_t sent;              /* Bytes that the socket has taken... */
-    uint64_t read;              /* ...and the peer, by its last receipt; 0: we
-                                 * have none. */
-    bool looked;                /* For what came, since 'sent' grew. */
-    struct tcp_splice *splice;  /* Owned; NULL while there are no bursts. */
-    uint64_t spliced_ns;        /* When it was used last. */
-    uint64_t try_at;            /* 'sent' from which we may try to get one. */
-};
-
 struct tcp_lane {
     struct transport_lane up;
     int fd;                     /* Owned. */
     bool is_tcp;                /* False for a relay's Unix stream, which has
                                  * no room for what a nap or a burst delays. */
     uint64_t one_way;           /* Payload accepted since a large one came. */
-    uint32_t packet;            /* Bytes that the kernel sends as one. */
     int error;                  /* Why nothing more comes; 0: it may. */
     int tx_error;               /* Why nothing more goes out. */
     bool is_paused;             /* See tcp_lane_pause(). */
     struct tcp_rx rx;
     struct tcp_tx tx;
-    struct tcp_flow flow;
     struct tcp_silence silence;
     uint64_t seen_total;        /* 'rx.total' at the last look for silence. */
 };
@@ -146,8 +130,6 @@ bool tcp_may_nap(struct transport_lane *);
 
 /* tcp-tx.c */
 void tcp_tx_reset(struct tcp_lane *);
-void tcp_tx_stop_splicing(struct tcp_lane *);
-void tcp_tx_look(struct tcp_lane *, uint64_t now_ns);
 int tcp_send(struct transport_lane *, struct chan_hdr, const void *ext,
              uint32_t ext_size, const struct transport_iov *, size_t n_iov,
              uint32_t length);

@@ -46,7 +46,6 @@ tcp_rx_reset(struct tcp_lane *lane)
     in->skip = in->idle = 0;
     in->partial = in->filled = false;
     in->total = in->sure = in->asleep_total = 0;
-    in->receipt_at = UINT64_MAX;
     lane->up.due = 0;
 }
 
@@ -179,7 +178,6 @@ parse(struct tcp_lane *lane, struct transport_rx *rx)
     uint32_t offset = in->total - (in->end - in->start);
     if (PV_UNLIKELY(rx->hdr.w1 & CHAN_STREAM_ASK) && length) {
         rx->hdr.w1 &= ~CHAN_STREAM_ASK;
-        in->receipt_at = 0;
     }
     in->need = sizeof rx->hdr + ext_size;
     in->need += whole ? length
@@ -204,37 +202,18 @@ parse(struct tcp_lane *lane, struct transport_rx *rx)
     return 0;
 }
 
-/* Consumes 'rx', a receipt.  One for what was never sent counts for nothing.
- * No more is received in this visit: a flood of them would have no end. */
-static void
-take_receipt(struct tcp_lane *lane, const struct transport_rx *rx)
-{
-    struct tcp_flow *flow = &lane->flow;
-    uint32_t peer_unread = chan_stream_unread(rx->hdr.w1, flow->sent);
-
-    if (peer_unread < flow->sent - flow->read) {
-        flow->read = flow->sent - peer_unread;
-    }
-    lane->rx.start += rx->slots;
-    lane->up.fresh = false;
-}
-
 PV_FLATTEN int
 tcp_peek(struct transport_lane *lane_, struct transport_rx *rx)
 {
     struct tcp_lane *lane = tcp_lane_cast(lane_);
 
-    lane->flow.looked = true;
     if (PV_UNLIKELY(lane->rx.partial)) {
         *rx = lane->rx.cur;
         return lane->error;
     }
     for (;;) {
         int error = parse(lane, rx);
-        if (!error && PV_UNLIKELY(chan_op(rx->hdr.w0) == CHAN_OP_RECEIPT)) {
-            take_receipt(lane, rx);
-            continue;
-        } else if (error != EAGAIN) {
+        if (error != EAGAIN) {
             return error;
         }
         error = refill(lane);

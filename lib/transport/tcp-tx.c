@@ -15,7 +15,6 @@
 #include <errno.h>
 #include <string.h>
 
-#include "base/clock.h"
 #include "base/copy.h"
 #include "base/spinlock.h"
 #include "memory/watch.h"
@@ -38,20 +37,6 @@
 /* Bytes of payload up to which more is taken while the socket is full: what is
  * sent next has to wait for them. */
 #define BACKLOG_MAX (2u << 20)
-
-/* Bursts of so many bytes are spliced: for less, the copy that comes first and
- * the receiver's way to memory cost more than is won.  Ring and pipe are given
- * back when there was no use for them for so long. */
-#define SPLICE_FROM (3 * CHAN_STREAM_MAX_SEGMENT)
-#define SPLICE_IDLE_NS (1000 * CLOCK_NS_PER_MS)
-
-/* Bytes that go one way before receipts are asked for, and between two
- * attempts to begin splicing. */
-#define ASK_AFTER (BURST_AFTER / 2)
-#define SPLICE_RETRY_AFTER (256u << 20)
-
-/* Bytes between two receipts, at least. */
-#define RECEIPT_EVERY (256u << 10)
 
 /* Everything is sent, or lost. */
 void
@@ -136,116 +121,32 @@ stamp(struct tcp_tx *tx)
     tx->n_marks = n;
 }
 
-/* Has 'lane' send as at first, until there is another receipt.  Nothing is
- * lost by it: what the socket has not taken is still among the pieces. */
-void
-tcp_tx_stop_splicing(struct tcp_lane *lane)
-{
-    tcp_splice_destroy(lane->flow.splice);
-    lane->flow.splice = NULL;
-    lane->flow.read = 0;
-    lane->up.wants_looks = false;
-}
-
-/* To be called now and then while 'wants_looks' is set. */
-void
-tcp_tx_look(struct tcp_lane *lane, uint64_t now_ns)
-{
-    if (lane->flow.splice
-        && now_ns >= lane->flow.spliced_ns + SPLICE_IDLE_NS) {
-        tcp_tx_stop_splicing(lane);
-    }
-}
-
-/* Begins to splice.  If that cannot be now, it may be later. */
-static void
-start_splicing(struct tcp_lane *lane)
-{
-    struct tcp_flow *flow = &lane->flow;
-
-    flow->splice = tcp_splice_create(lane->fd, lane->packet);
-    flow->spliced_ns = clock_now_ns();
-    flow->try_at = flow->splice ? 0 : flow->sent + SPLICE_RETRY_AFTER;
-    lane->up.wants_looks = flow->splice != NULL;
-}
-
-/* Offers the socket all pieces, whose size it stores in '*sizep', for a copy.
- * Returns as sendmsg(). */
-static inline ssize_t
-offer_copy(struct tcp_lane *lane, uint32_t *sizep)
-{
-    struct tcp_tx *tx = &lane->tx;
-    struct msghdr msg = { .msg_iov = &tx->iov[tx->first],
-                          .msg_iovlen = tx->n - tx->first };
-
-    *sizep = tx->bytes;
-    return msg.msg_iovlen == 1
-           ? sys_send(lane->fd, msg.msg_iov->iov_base, msg.msg_iov->iov_len,
-                      TCP_SEND_FLAGS)
-           : sys_sendmsg(lane->fd, &msg, TCP_SEND_FLAGS);
-}
-
-/* The same, but of a burst it splices the first '*sizep' bytes, if it can. */
-static ssize_t
-offer_splice(struct tcp_lane *lane, uint32_t *sizep)
-{
-    struct tcp_tx *tx = &lane->tx;
-    struct tcp_flow *flow = &lane->flow;
-    uint32_t size = flow->splice ? tcp_splice_begun(flow->splice) : 0;
-
-    if (!size && lane->up.may_burst && tx->total >= SPLICE_FROM) {
-        if (flow->splice) {
-            size = tcp_splice_room(flow->sent, flow->read, tx->bytes);
-            if (!size && !flow->looked) {
-                errno = EAGAIN;         /* A receipt may have come. */
-                return -1;
-            }
-        } else if (flow->read && flow->sent >= flow->try_at) {
-            start_splicing(lane);
-        }
-    }
-    if (!size) {
-        return offer_copy(lane, sizep);
-    }
-    *sizep = size < tx->bytes ? size : tx->bytes;
-    ssize_t n = tcp_splice_send(flow->splice, flow->sent, &tx->iov[tx->first],
-                                *sizep, *sizep < tx->bytes);
-    if (n > 0) {
-        flow->spliced_ns = clock_now_ns();
-    }
-    return n;
-}
-
 /* Sends the pieces that there are, as far as there is room.  Returns true if
  * nothing is left of them, or the stream is over. */
 static bool
 send_pieces(struct tcp_lane *lane)
 {
     struct tcp_tx *tx = &lane->tx;
+    struct iovec *iov = &tx->iov[tx->first];
+    struct msghdr msg = { .msg_iov = iov, .msg_iovlen = tx->n - tx->first };
+    ssize_t n = 0;
 
-    for (;;) {
-        uint32_t size = 0;
-        ssize_t n = PV_UNLIKELY(lane->up.may_burst || lane->flow.splice)
-                    ? offer_splice(lane, &size) : offer_copy(lane, &size);
+    do {
+        n = msg.msg_iovlen == 1
+            ? sys_send(lane->fd, iov->iov_base, iov->iov_len, TCP_SEND_FLAGS)
+            : sys_sendmsg(lane->fd, &msg, TCP_SEND_FLAGS);
+    } while (n < 0 && errno == EINTR);
 
-        if (n > 0) {
-            lane->flow.sent += n;
-            lane->flow.looked = false;
-        }
-        if (n == tx->bytes) {
-            return true;
-        } else if (n >= 0) {
-            drop_sent(tx, n);
-            if (n < size) {
-                return false;
-            }
-        } else if (errno == EAGAIN || errno == ENOBUFS || errno == ENOMEM) {
-            return false;
-        } else if (errno != EINTR) {
-            lane->tx_error = errno;
-            return true;
-        }
+    if (n == tx->bytes) {
+        return true;
     }
+    if (n >= 0) {
+        drop_sent(tx, n);
+    } else if (errno != EAGAIN && errno != ENOBUFS && errno != ENOMEM) {
+        lane->tx_error = errno;
+        return true;
+    }
+    return false;
 }
 
 /* Sends what there is, as far as there is room. */
@@ -318,7 +219,7 @@ has_room(const struct tcp_tx *tx, size_t n_iov, uint32_t length)
     uint32_t most = full && length > COPY_MAX ? BACKLOG_MAX : TCP_SPILL_SIZE;
 
     return tx->n + n_iov + 1 <= TCP_MAX_PIECES
-           && tx->small_used + sizeof(struct chan_hdr) + TCP_MAX_HEAD
+           && tx->small_used + TCP_MAX_HEAD
               + (n_iov * COPY_MAX < length ? n_iov * COPY_MAX : length)
               <= TCP_SMALL_SIZE
            && tx->spill_used + tx->foreign + length <= most;
@@ -359,22 +260,6 @@ append_header(struct tcp_tx *tx, struct chan_hdr hdr, uint32_t size)
     return p + sizeof hdr;
 }
 
-/* Appends a receipt, if one is owed.  Returns what a message with 'length'
- * bytes of payload, which is to follow, has in w1 to ask for the peer's. */
-static inline uint64_t
-exchange_receipts(struct tcp_lane *lane, uint32_t length)
-{
-    if (PV_UNLIKELY(lane->rx.total >= lane->rx.receipt_at)) {
-        append_header(&lane->tx, chan_stream_receipt(lane->rx.total), 0);
-        lane->tx.total += sizeof(struct chan_hdr);
-        lane->tx.offset += sizeof(struct chan_hdr);
-        lane->rx.receipt_at = lane->rx.total + RECEIPT_EVERY;
-    }
-    return PV_UNLIKELY(length == CHAN_STREAM_MAX_SEGMENT) && !lane->flow.read
-           && lane->is_tcp && lane->one_way >= ASK_AFTER
-           ? CHAN_STREAM_ASK : 0;
-}
-
 /* A message with 'length' bytes of payload was added to the pieces.  Sends
  * them if they are enough. */
 static inline void
@@ -410,8 +295,6 @@ tcp_send(struct transport_lane *lane_, struct chan_hdr hdr, const void *ext,
             return EAGAIN;
         }
     }
-
-    hdr.w1 |= exchange_receipts(lane, length);
 
     struct tcp_owner owner = {
         .qpn = chan_op(hdr.w0) < CHAN_OP_ACK ? chan_qpn(hdr.w0) : UINT32_MAX,

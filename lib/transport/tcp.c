@@ -31,11 +31,6 @@
  * would reset the connection, and what we sent last might not arrive. */
 #define CLOSE_ROUNDS 64
 
-/* Bytes of segments in a packet as the kernel hands it to a device, at most:
- * 64 KiB less what it leaves for headers, its MAX_TCP_HEADER.  If that differs
- * packets are as without us. */
-#define PACKET_MAX ((64 << 10) - 1 - 320)
-
 static void
 set_option(int fd, int level, int option, int value)
 {
@@ -80,17 +75,6 @@ is_stream(int fd)
            && type == SOCK_STREAM;
 }
 
-/* Returns how many bytes of 'fd' make a full packet. */
-static uint32_t
-packet_size(int fd)
-{
-    int mss = 0;
-    socklen_t size = sizeof mss;
-
-    return getsockopt(fd, IPPROTO_TCP, TCP_MAXSEG, &mss, &size) || mss <= 0
-           ? UINT32_MAX : mss < PACKET_MAX ? PACKET_MAX / mss * mss : mss;
-}
-
 static void
 start(struct tcp_lane *lane, int fd)
 {
@@ -99,20 +83,17 @@ start(struct tcp_lane *lane, int fd)
     lane->one_way = 0;
     lane->error = lane->tx_error = 0;
     lane->is_paused = false;
-    lane->packet = packet_size(fd);
     lane->up.heard = false;
     tcp_silence_start(&lane->silence, fd);
     tcp_rx_reset(lane);
     tcp_tx_reset(lane);
     lane->tx.offset = 0;
-    lane->flow = (struct tcp_flow) { .splice = NULL };
 }
 
 /* Ends the stream, for both ends, whoever else has a copy of it. */
 static void
 end(struct tcp_lane *lane)
 {
-    tcp_tx_stop_splicing(lane);
     tcp_push(&lane->up);
     shutdown(lane->fd, SHUT_WR);
     for (int i = 0; i < CLOSE_ROUNDS; i++) {
@@ -143,7 +124,7 @@ tcp_resume(struct transport_lane *lane_, int fd)
 
 /* Returns for how long, in nanoseconds, the peer's kernel has been silent
  * although it was to answer; call this now and then.  A relay looks at its own
- * stream, and ends ours.  Also gives back what a quiet lane has no use for. */
+ * stream, and ends ours. */
 static uint64_t
 tcp_silent(struct transport_lane *lane_, uint64_t now_ns)
 {
@@ -154,14 +135,12 @@ tcp_silent(struct transport_lane *lane_, uint64_t now_ns)
     uint64_t silent_ns = looks ? tcp_silence_look(silence, lane->fd, now_ns)
                                : 0;
 
-    tcp_tx_look(lane, now_ns);
     lane->seen_total = lane->rx.total;
     lane->up.stands_still = !has_received && !(looks && silence->drains);
     lane->up.slack_ms = silence->slack_ns / CLOCK_NS_PER_MS;
 
     /* Only the responder's TCP shows that responses are lost. */
-    lane->up.wants_looks = lane->flow.splice
-                           || (looks && (has_received || silence->busy));
+    lane->up.wants_looks = looks && (has_received || silence->busy);
     return silent_ns;
 }
 
@@ -256,7 +235,6 @@ tcp_lane_pause(struct transport_lane *t)
 {
     struct tcp_lane *lane = tcp_lane_cast(t);
 
-    tcp_tx_stop_splicing(lane);
     lane->is_paused = true;
     return lane->tx.offset;
 }

@@ -48,8 +48,7 @@ check_records(const struct chan_frame *frame, const uint8_t *bytes)
     uint32_t start = record.payloads_end;
 
     while (chan_frame_next(frame, bytes, &record)) {
-        if (chan_stream_check(record.hdr) || chan_stream_more(record.hdr.w1)
-            || chan_op(record.hdr.w0) == CHAN_OP_RECEIPT) {
+        if (chan_stream_check(record.hdr) || chan_stream_more(record.hdr.w1)) {
             return false;
         }
     }

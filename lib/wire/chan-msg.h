@@ -82,7 +82,7 @@ enum chan_op {
     CHAN_OP_MOVE_AGREE = 25,
     CHAN_OP_MOVE_DECLINE = 26,
 
-    CHAN_OP_RECEIPT = 27,       /* Of a stream itself: see chan-stream.h. */
+    CHAN_OP_RECEIPT = 27,       /* Reserved: see chan-stream.h. */
 };
 
 enum chan_flags {

@@ -28,11 +28,9 @@
  * soon as there is room, so a receiver that sleeps need not be woken for each
  * packet.  A hint, 0 where in doubt.
  *
- * Bit 63 of w1 in a message with payload, CHAN_STREAM_ASK, asks for receipts.
- * From then on the receiver may put a RECEIPT before any message of its own:
- * bits 63..32 of its w1 are how many bytes of the stream it has taken from its
- * kernel, modulo 2^32.  Nobody gets one who has not asked, and nobody waits
- * for one.
+ * In a message with payload, bit 63 of w1, CHAN_STREAM_ASK, is ignored.  With
+ * it, libraries before 0.7.0 ask for a RECEIPT, for which they do not wait.
+ * They send one only when asked.
  *
  * The stream has no beginning of its own: what versions are spoken, and who
  * may, the agents settle before they hand it over.  Nor has it an end: it is
@@ -80,22 +78,6 @@ chan_stream_padding(uint32_t offset, uint32_t length)
     return length < CHAN_STREAM_ALIGN_FROM ? 0 : -offset % CHAN_STREAM_ALIGN;
 }
 
-/* Returns the receipt for 'taken' bytes. */
-static inline struct chan_hdr
-chan_stream_receipt(uint64_t taken)
-{
-    return (struct chan_hdr) {
-        chan_w0(CHAN_OP_RECEIPT, 0, CHAN_FIRST | CHAN_LAST, 0), taken << 32
-    };
-}
-
-/* Returns for how many of 'sent' bytes a receipt with 'w1' is not. */
-static inline uint32_t
-chan_stream_unread(uint64_t w1, uint64_t sent)
-{
-    return sent - (w1 >> 32);
-}
-
 /* Returns 0 if a message can have the header 'hdr', or EPROTO. */
 static inline int
 chan_stream_check(struct chan_hdr hdr)
@@ -130,7 +112,6 @@ chan_stream_check(struct chan_hdr hdr)
     case CHAN_OP_MOVE_ASK:
     case CHAN_OP_MOVE_AGREE:
     case CHAN_OP_MOVE_DECLINE:
-    case CHAN_OP_RECEIPT:
         return length || !whole ? EPROTO : 0;
 
     case CHAN_OP_UD:

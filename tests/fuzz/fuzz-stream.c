@@ -18,7 +18,7 @@
 #define MAX_STEPS 400
 #define STREAM_SIZE (3u << 20)
 
-/* A message other than a receipt.  Offsets count from the stream's start. */
+/* Offsets count from the stream's start. */
 struct message {
     struct chan_hdr hdr;        /* As peek() must report it. */
     bool valid;                 /* False: peek() must return EPROTO. */
@@ -106,9 +106,7 @@ add_message(struct fuzz_input *in)
         memcpy(&stream[run.size], &hdr, sizeof hdr);
         memcpy(&stream[m.ext_at], &noise[m.ext_at], end - m.ext_at);
         run.size = end;
-        if (!m.valid || op != CHAN_OP_RECEIPT) {
-            run.messages[run.n_messages++] = m;
-        }
+        run.messages[run.n_messages++] = m;
     }
 }
 
@@ -181,7 +179,6 @@ take_message(uint32_t size, bool skip)
     return 0;
 }
 
-/* Sends a message to the peer, so that receipts have something to count. */
 static void
 send_ack(void)
 {
@@ -215,7 +212,6 @@ finish(bool cut)
 int
 LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    const struct tcp_flow *flow = &tcp_lane_cast(lane)->flow;
     struct fuzz_input in = { data, size };
     bool cut = fuzz_u8(&in) & 1;
 
@@ -241,7 +237,6 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
             send_ack();
             break;
         }
-        FUZZ_CHECK(flow->read <= flow->sent);
     }
     finish(cut);
     return 0;

@@ -102,7 +102,6 @@ tests_unit_test_core_SOURCES = \
 	tests/unit/hca/test-shadow-slot.c \
 	tests/unit/transport/test-tcp.c \
 	tests/unit/transport/test-tcp-sleep.c \
-	tests/unit/transport/test-tcp-splice.c \
 	tests/unit/wire/test-wire.c
 endif
 

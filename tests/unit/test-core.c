@@ -36,6 +36,5 @@ main(void)
     test_add_shadow_slot();
     test_add_tcp();
     test_add_tcp_sleep();
-    test_add_tcp_splice();
     return cunit_run();
 }

@@ -19,7 +19,6 @@ void test_add_memcpy(void);
 void test_add_shadow_slot(void);
 void test_add_tcp(void);
 void test_add_tcp_sleep(void);
-void test_add_tcp_splice(void);
 void test_add_server(void);
 void test_add_waiter(void);
 void test_add_wire(void);

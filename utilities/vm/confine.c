@@ -41,9 +41,6 @@ static const char *const plain_calls[] = {
     "accept", "accept4", "connect", "getsockopt", "recv", "recvfrom",
     "recvmmsg", "recvmsg", "setsockopt", "shutdown",
 
-    /* The tcp transport's zero-copy path. */
-    "pipe2", "rt_sigpending", "splice", "vmsplice",
-
     /* Waiting and time. */
     "clock_gettime", "clock_gettime64", "clock_nanosleep",
     "clock_nanosleep_time64", "epoll_create1", "epoll_ctl", "epoll_pwait",

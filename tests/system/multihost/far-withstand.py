@@ -158,44 +158,18 @@ def test_leader_dies():
     writes("h2p9")
 
 
-def n_pipes(guest):
-    fds = "/proc/%d/fd/" % guest.pid
-    links = []
-    for name in os.listdir(fds):
-        with contextlib.suppress(FileNotFoundError):
-            links.append(os.readlink(fds + name))
-    return sum(link.startswith("pipe:") for link in links)
-
-
 def test_bursts():
-    """Large messages that are spliced (lib/transport/tcp-splice.h) arrive as
-    they were, also if their stream breaks; then the pipe is given back."""
+    """Large messages arrive as they were, also if their stream breaks."""
     size = 4000001
     os.environ.update(PVRDMA_PEER_SIZE=str(size), PVRDMA_PEER_TIMEOUT="18")
     a, b = peer("h1p1"), peer("h2p1")
     qa, qb = connect(a, b, size)
     talk(a, qa, b, qb, 1, size)
-    usual = n_pipes(a)
-
-    def is_spliced(then=lambda: None):
-        """Is it, within a second of messages?"""
-        stream = Stream(a, qa, b, qb, size, seconds=1)
-        end = time.monotonic() + 1
-        while not (seen := n_pipes(a) > usual) and time.monotonic() < end:
-            time.sleep(0.01)
-        if seen:
-            then()
-        stream.end_exact()
-        return seen
-
-    def break_stream():
-        for s in sockets_of(a.pid):
-            if s.family == socket.AF_INET:
-                s.shutdown(socket.SHUT_RDWR)
-
-    wait_for("a pipe", lambda: is_spliced(break_stream))
-    wait_for("another pipe", is_spliced)
-    wait_for("the pipe's end", lambda: n_pipes(a) == usual)
+    stream = Stream(a, qa, b, qb, size, seconds=1)
+    time.sleep(0.5)
+    [own] = [s for s in sockets_of(a.pid) if s.family == socket.AF_INET]
+    own.shutdown(socket.SHUT_RDWR)
+    stream.end_exact()
 
 
 def test_peer_in_error():

@@ -28,7 +28,6 @@
 #include "hca/ibv/hca.h"
 #include "support/cunit-run.h"
 #include "tool/tool.h"
-#include "transport/tcp-splice.h"
 #include "vm/confine.h"
 #include "vm/providers.h"
 
@@ -36,7 +35,6 @@
 #define REFUSED (-SIGSYS)
 
 static pid_t parent;
-static int stream[2];
 static bool with_hca;           /* The child may open HCAs. */
 static bool as_gateway;
 
@@ -154,35 +152,6 @@ static int
 remove_other_file(void)
 {
     return errno_of(unlink("other"));
-}
-
-/* Splices to 'stream' with SIGPIPE blocked, as the core's thread does, and
- * then to the stream when it is shut down. */
-static int
-splice_to_stream(void)
-{
-    static char data[4096];
-    const struct iovec iov = { data, sizeof data };
-    struct tcp_splice *s = tcp_splice_create(stream[0], sizeof data);
-    sigset_t set;
-
-    sigemptyset(&set);
-    sigaddset(&set, SIGPIPE);
-    pthread_sigmask(SIG_BLOCK, &set, NULL);
-    if (!s || tcp_splice_send(s, 0, &iov, sizeof data, false) != sizeof data
-        || shutdown(stream[0], SHUT_WR)) {
-        return EIO;
-    }
-    return errno_of(tcp_splice_send(s, sizeof data, &iov, sizeof data, false));
-}
-
-static void
-test_confine_splice(void)
-{
-    CU_ASSERT_FATAL(!socketpair(AF_UNIX, SOCK_STREAM, 0, stream));
-    CU_ASSERT_EQUAL(run_confined(splice_to_stream), EPIPE);
-    close(stream[0]);
-    close(stream[1]);
 }
 
 static void
@@ -334,7 +303,6 @@ main(void)
     tool_failure = 99;          /* No case expects this status. */
 
     CU_pSuite suite = CU_add_suite("confine", NULL, NULL);
-    CU_ADD_TEST(suite, test_confine_splice);
     CU_ADD_TEST(suite, test_confine_sockets);
     CU_ADD_TEST(suite, test_confine_streams);
     CU_ADD_TEST(suite, test_confine_threads);

@@ -271,7 +271,7 @@ test_wire_stream_headers(void)
                                     CHAN_OP_FETCH_ADD, CHAN_OP_ACK,
                                     CHAN_OP_NO_QP, CHAN_OP_ATOMIC_RESP,
                                     CHAN_OP_MOVE_ASK, CHAN_OP_MOVE_AGREE,
-                                    CHAN_OP_MOVE_DECLINE, CHAN_OP_RECEIPT };
+                                    CHAN_OP_MOVE_DECLINE };
     static const uint8_t datagrams[] = { CHAN_OP_UD, CHAN_OP_UD_IMM };
 
     for (unsigned int op = 0; op < 128; op++) {
