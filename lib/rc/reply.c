@@ -406,8 +406,8 @@ reply_repeat(struct qp *qp, const struct transport_rx *rx,
     struct reply *queued = find_queued(qp, psn);
     unsigned int n_before = qp->resp.n_replies;
 
-    if (!qp_has_packets(qp) && (qp->resp.n_replies >= REPLY_MAX || queued)) {
-        return;                 /* It comes again, or is answered anyway. */
+    if (!qp_has_packets(qp) && queued) {
+        return;                 /* It is answered anyway. */
     }
     if (queued) {
         drop_behind(qp, psn);

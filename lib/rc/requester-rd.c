@@ -142,7 +142,7 @@ ask_again(struct qp *qp, struct cq_poller *poller)
     }
 }
 
-/* The acknowledgement 'psn' came while READs or atomic operations are
+/* The new acknowledgement 'psn' came while READs or atomic operations are
  * outstanding.  It counts as far as the first of them that it covers; beyond
  * that it says that responses were lost (IBTA 9.7.5.1.2, implied NAK). */
 void
@@ -151,9 +151,8 @@ requester_rd_acked(struct qp *qp, uint32_t psn, struct cq_poller *poller)
     struct send_queue *r = &qp->sq;
     uint32_t limit = psn;
 
-    if (chan_psn_diff(psn, r->acked) <= 0
-        || chan_psn_diff(psn, r->psn_high) >= 0) {
-        return;                 /* Old, or never sent. */
+    if (chan_psn_diff(psn, r->psn_high) >= 0) {
+        return;                 /* Never sent. */
     }
     /* Those after 'tail' may be waiting to be sent again: their PSNs follow
      * from its. */

@@ -442,7 +442,8 @@ report_established(struct qp *qp)
     }
 }
 
-/* Executes the request 'rx' on 'qp', whose lane is held.
+/* Executes the request 'rx' on 'qp', whose lane is held.  'qp' has reached
+ * RTR, and is not in ERR.
  *
  * Returns true if it is dealt with; false if the rest of its payload has to
  * come first.  Then 'rx' is to be handed in again: everything is checked
@@ -461,7 +462,7 @@ responder_handle(struct qp *qp, const struct transport_rx *rx,
     unsigned int flags = chan_flags(rx->hdr.w0);
 
     if (PV_UNLIKELY(state != QPS_RTS || qp->resp.refused)) {
-        if (state < QPS_RTR || state == QPS_ERR || qp->resp.refused) {
+        if (qp->resp.refused) {
             return true;
         } else if (state == QPS_RTR) {
             report_established(qp);

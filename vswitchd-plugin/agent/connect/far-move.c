@@ -249,12 +249,11 @@ far_move_recheck(struct channel *c)
     return true;
 }
 
-/* Does 'w', which is bound, have its peer at the far end of 'c'? */
+/* Does 'w' have its peer at the far end of 'c', a channel of its session? */
 static bool
 is_between(const struct wish *w, const struct channel *c)
 {
     return w->state == WISH_BOUND && w->channel->far && w->far_host
-           && channel_has_session(c, w->session)
            && !strcmp(c->far->host, w->far_host)
            && !memcmp(c->far->session, w->channel->far->session,
                       TICKET_ID_SIZE);

@@ -969,7 +969,7 @@ release(struct wish *w, const struct channel *c)
         w->claimed = 0;
         return true;
     }
-    return w->state == WISH_BOUND && w->channel == c;
+    return w->channel == c;
 }
 
 void

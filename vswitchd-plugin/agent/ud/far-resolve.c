@@ -101,10 +101,6 @@ get_channel(struct resolve *r)
     const struct port *port = r->session->port;
     struct channel *c;
 
-    if (r->gid_index >= port->id.n_gids) {
-        answer(r, NULL, "this port has no such GID");
-        return;
-    }
     char *problem = far_channel_get(r->session, port->id.gids[r->gid_index],
                                     &r->far, PORT_PATH_TCP, &c);
     if (problem) {
@@ -120,9 +116,11 @@ get_channel(struct resolve *r)
 static void
 go_on(struct resolve *r)
 {
-    if (r->found) {
+    if (r->gid_index >= r->session->port->id.n_gids) {
+        answer(r, NULL, "this port has no such GID");
+    } else if (r->found) {
         get_channel(r);
-    } else if (r->gid_index < r->session->port->id.n_gids) {
+    } else {
         send_resolve(r);
     }
 }
@@ -280,7 +278,7 @@ far_resolve_handle_resolved(const char *host, const struct json *params)
         if (found) {
             memcpy(r->far.session, target, sizeof target);
             r->found = true;
-            get_channel(r);
+            go_on(r);
         } else {
             if (nullable_string_is_equal(reason, NO_PATH)) {
                 resolve_note_denial(r, "the peer's host refuses it: "
