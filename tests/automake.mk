@@ -171,6 +171,7 @@ TESTSUITE_HELPERS = \
 	tests/system/multihost/maintenance.py \
 	tests/system/multihost/operations.py \
 	tests/system/multihost/far-backlog.py \
+	tests/system/multihost/far-bindings.py \
 	tests/system/multihost/far-descriptors.py \
 	tests/system/multihost/far-impostor.py \
 	tests/system/multihost/far-keys.py \

@@ -65,6 +65,7 @@ CONFORMANCE_SOURCES = \
 	tests/conformance/verbs/events.c \
 	tests/conformance/hca/fast-bed.c \
 	tests/conformance/hca/fast-bed.h \
+	tests/conformance/hca/hca-bounds.c \
 	tests/conformance/hca/hca-drivers.c \
 	tests/conformance/hca/hca-errors.c \
 	tests/conformance/hca/hca-fast.c \

@@ -124,7 +124,7 @@ class Endpoint:
         assert m[2] == 0, os.strerror(m[2])
         (_, _, self.slot, self.id, self.rows, self.ns) = struct.unpack(
             "=IHHIIQ", m[3])
-        self.page = mmap.mmap(m[4][0], 4096 + 64 * self.rows)
+        self.page = mmap.mmap(m[4][0], 0)
         self.pins = mmap.mmap(m[4][1], PINS_SIZE)
         for fd in m[4]:
             os.close(fd)

@@ -91,16 +91,21 @@ class Guest(Endpoint):
              37: 'resolved', 39: 'members', 40: 'lane', 41: 'stream',
              42: 'hca-channel'}
 
-    def __init__(self, port, flags=0, qp_type=2, **hello):
+    def __init__(self, port, flags=0, qp_type=2, tickets=(), has_pidfd=True,
+                 **hello):
+        self.has_pidfd = has_pidfd
         self.greeting = message('hello', flags, 1, **hello)
         self.last, self.fds = {}, []
         super().__init__(port)
         self.address = self.gid()
+        self.resumed = [self.resume(ticket)[1] for ticket in tickets]
         if not flags & READER:
             self.qpn = self.add_qp(qp_type)
 
     def send(self, data, fds=()):
-        data, self.greeting = self.greeting or data, None
+        if self.greeting:
+            data, self.greeting = self.greeting, None
+            fds = fds if self.has_pidfd else ()
         super().send(data, fds)
 
     def add_qp(self, qp_type=2):

@@ -136,6 +136,13 @@ endif
 
 # What a device refuses of QEMU and of the keeper.
 if HAVE_CUNIT
+check_PROGRAMS += tests/unit/test-vm-wire
+TESTS += tests/unit/test-vm-wire
+tests_unit_test_vm_wire_LDADD = libpvrdma-vm.la libpvrdma.la -lcunit
+tests_unit_test_vm_wire_LDFLAGS = $(AM_LDFLAGS) \
+	-Wl,--wrap=tap_send_frame,--wrap=device_get_attr
+tests_unit_test_vm_wire_SOURCES = tests/unit/vm/test-vm-wire.c
+
 check_PROGRAMS += tests/unit/test-vm-sockets
 TESTS += tests/unit/test-vm-sockets
 tests_unit_test_vm_sockets_CPPFLAGS = $(AM_CPPFLAGS) -I$(srcdir)/utilities

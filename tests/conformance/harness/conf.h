@@ -161,6 +161,7 @@ extern const struct conf_case vm_command_cases[], vm_ring_cases[],
     vm_bound_cases[];
 extern const struct conf_case export_cases[], import_cases[], lie_cases[];
 extern const struct conf_case hca_cases[], hca_limit_cases[], hca_fast_cases[];
+extern const struct conf_case hca_bound_cases[];
 extern const struct conf_case hca_pin_cases[], hca_key_cases[],
     hca_error_cases[], hca_driver_cases[];
 extern const struct conf_case hca_scatter_cases[], vm_hca_cases[];

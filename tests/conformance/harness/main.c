@@ -155,6 +155,7 @@ static const struct {
     { "device", hca_cases, .not_vm = VM_CALLS_CORE },
     { "limits", hca_limit_cases, .not_vm = VM_SAME_HCA },
     { "pins", hca_pin_cases, .not_vm = VM_SAME_HCA },
+    { "hca-bounds", hca_bound_cases, .not_vm = VM_SAME_HCA },
     { "keys", hca_key_cases, .not_vm = VM_SAME_HCA },
     { "ends", hca_error_cases, .not_vm = VM_SAME_HCA },
     { "drivers", hca_driver_cases, .not_vm = VM_SAME_HCA },

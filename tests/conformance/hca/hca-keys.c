@@ -304,6 +304,19 @@ test_keys_of_a_lying_peer(void)
     CU_ASSERT(HEAR(TELL, .rkey = 7, .hca_rkey = 1) == 1);
     CU_ASSERT(HEAR(ANSWER, .rkey = 7, .hca_rkey = 2) == 1);
 
+    /* A question outlasts the withdrawal of an earlier region's key. */
+    qp_lock(p.qa);
+    shadow_key_add(keys, 6)->state = SHADOW_KEY_ASKED;
+    qp_unlock_idle(p.qa);
+    HEAR(INVALIDATE, .rkey = 6);
+    CU_ASSERT(HEAR(ANSWER, .rkey = 6, .hca_rkey = 3) == 3);
+
+    /* A question pins no region that peers may not use. */
+    const struct mr *local = conf_mr(p.a, p.a->buf, 8, ACCESS_LOCAL_WRITE);
+    const struct fake_counts before = fake_count();
+    HEAR(ASK, .rkey = local->key);
+    CU_ASSERT(fake_count().n_mrs == before.n_mrs);
+
     qp_lock(p.qa);
     for (uint32_t key = 100; keys->n < MAX_KEYS / 4 - 1; key++) {
         shadow_key_add(keys, key << 8)->state = SHADOW_KEY_KNOWN;

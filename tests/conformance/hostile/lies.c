@@ -5,11 +5,18 @@
 /* Well-formed messages that no honest QP sends.  The test holds the lane of
  * 'qa' and sends them in its place, so that it also reads no answer. */
 
+#include <errno.h>
+
 #include "conformance/harness/conf-mw.h"
+#include "conformance/verbs/ud.h"
+#include "rc/marks.h"
 #include "rc/rc.h"
 #include "support/poke.h"
+#include "ud/ud-private.h"
+#include "verbs/device-private.h"
 #include "verbs/lane.h"
 #include "wire/chan-msg.h"
+#include "wire/marks.h"
 
 #define WHOLE (CHAN_FIRST | CHAN_LAST)
 #define BUF_SIZE (8U << 20)
@@ -30,7 +37,7 @@ begin_as(enum qp_type type, uint32_t denied)
     struct conf_opts opts = conf_default_opts();
 
     opts.type = type;
-    opts.access &= ~denied;
+    opts.access = (opts.access | ACCESS_REMOTE_ATOMIC) & ~denied;
     opts.timeout = 0;
     opts.rd_atomic = opts.dest_rd_atomic = REPLY_MAX;
     if (!conf_pair_open_sized(&p, &opts, BUF_SIZE) || !conf_roundtrip(&p)) {
@@ -145,8 +152,11 @@ test_lies_fill_the_replies(void)
     struct lie large = small, again = small;
 
     REQUIRE(begin(0));
-    tell(small);
-    tell(small);
+    p.b->mr->access |= ACCESS_REMOTE_ATOMIC;
+    tell((struct lie) { CHAN_OP_FETCH_ADD, WHOLE });
+    for (int i = 0; i < 3; i++) {
+        tell(small);
+    }
     large.announced = BUF_SIZE;
     for (int i = 1; i < REPLY_MAX; i++) {
         CHECK_ROW(i, tell(large).resp.n_replies, i);
@@ -158,6 +168,8 @@ test_lies_fill_the_replies(void)
     CU_ASSERT(tell(large).resp.n_replies == REPLY_MAX - 1);
     CU_ASSERT(tell(again).resp.n_replies == REPLY_MAX);
     again.psn--;
+    CU_ASSERT(tell(again).resp.n_replies == REPLY_MAX);
+    again = (struct lie) { CHAN_OP_FETCH_ADD, WHOLE, .psn = again.psn - 2 };
     CU_ASSERT(tell(again).resp.n_replies == REPLY_MAX);
     CU_ASSERT(tell(small).resp.nak_sent);
     end();
@@ -345,7 +357,137 @@ test_lies_split_an_atomic(void)
     }
 }
 
+/* A READ is repeated while its answer waits, and behind another repeat. */
+static void
+test_lies_repeat_a_read(void)
+{
+    struct lie large = { CHAN_OP_READ_REQ, WHOLE, 0, BUF_SIZE };
+
+    REQUIRE(begin(0));
+    tell(large);
+    tell(large);
+    large.psn = -2 * (int) chan_n_segments(BUF_SIZE);
+    CU_ASSERT(tell(large).resp.n_replies == 2);
+    end();
+
+    REQUIRE(begin(0));
+    large.psn = -1000;
+    const struct responder resp = tell(large).resp;
+    CU_ASSERT(resp.n_replies == 1);
+
+    /* No atomic operation has had this PSN. */
+    qp_rc(p.qb)->replies.records[0].psn = (resp.psn - 1) & CHAN_PSN_MASK;
+    const struct lie atomic = { CHAN_OP_FETCH_ADD, WHOLE, .psn = -1 };
+    CU_ASSERT(tell(atomic).resp.n_replies == 1);
+    large.psn = -500;
+    CU_ASSERT(tell(large).resp.n_replies == 2);
+    end();
+}
+
+/* Only an RC QP that the core runs has requests which a mark completes. */
+static void
+test_lies_in_marks(void)
+{
+    REQUIRE(begin(0));
+    conf_post_rdma(p.b, p.qb, WR_RDMA_WRITE, 8, 0, 0, 1);
+    qp_lock(p.qb);
+    for (int i = 3; i >= 0; i--) {
+        p.qb->type = i == 2 ? QP_UC : QP_RC;
+        p.qb->bound = i == 1 ? QP_OFFLOADED : QP_BOUND;
+        marks_take(p.qb, mark_encode(0, i == 3 ? CHAN_MAX_BINDING : 0,
+                                     p.qb->sq.psn - 1));
+        CHECK_ROW(i, p.qb->sq.head == p.qb->sq.tail, !i);
+    }
+    qp_unlock_idle(p.qb);
+    end();
+}
+
+/* The second SGE of a READ has no region.  The peer is not even asked. */
+static void
+test_lies_in_a_read(void)
+{
+    REQUIRE(begin(0));
+    conf_post(p.qb, &(struct conf_wr) {
+        .wr_id = 1, .opcode = WR_RDMA_READ, .n_sge = 2,
+        .sge = { conf_sge(p.b, p.b->buf, 8), { 0, 8, 0 } } });
+    CU_ASSERT(conf_expect(p.b, 1, WC_LOC_PROT_ERR));
+    end();
+}
+
+static void
+test_lies_in_a_bind(void)
+{
+    for (int is_zero_based = 0; is_zero_based < 2; is_zero_based++) {
+        struct windowed w;
+        struct mw *mw = NULL;
+
+        REQUIRE(conf_windowed_open(&w, QP_RC, MW_TYPE_1));
+        CU_ASSERT(mw_alloc(w.p.b->pd, 3, NULL, &mw) == EINVAL);
+        conf_post(w.p.qb, &(struct conf_wr) {
+            .wr_id = 1, .opcode = WR_BIND_MW, .rkey = mw_key(w.mw),
+            .remote_addr = (uintptr_t) w.p.b->buf, .mw_length = 8,
+            .mw_lkey = is_zero_based ? w.mr->key : 0,
+            .mw_access = is_zero_based * ACCESS_ZERO_BASED });
+        CU_ASSERT(conf_expect(w.p.b, 1, WC_MW_BIND_ERR));
+        conf_cleanup();
+    }
+}
+
+/* Datagrams that an adapter hands over.  In the last receive, the place of
+ * the GRH is in no region. */
+static void
+test_lies_in_datagrams(void)
+{
+    enum { NO_FLAG, NO_HEADER, GROUP, FAILED, VALID, NO_REGION };
+    struct ud_pair u;
+
+    REQUIRE(ud_open(&u) && !conf_recv(u.qa, VALID, u.a->buf, 99));
+    const struct sge sges[] = { { 0, GRH_SIZE }, conf_sge(u.a, u.a->buf, 8) };
+    REQUIRE(!conf_post_recv(u.qa, NO_REGION, sges, 2));
+    for (int i = 0; i <= NO_REGION; i++) {
+        struct wc wc = { .byte_len = GRH_SIZE + 8,
+                         .wc_flags = i == NO_FLAG ? 0 : WC_GRH };
+        uint8_t data[GRH_SIZE + 8] = { 0 };
+        struct grh grh = { .v2 = true };
+
+        fake_agent_gid(0, grh.dgid);
+        grh.dgid[0] |= i == GROUP ? 0xff : 0;
+        if (i != NO_HEADER) {
+            grh_encode(data, &grh, 8, false);
+        }
+        pthread_mutex_lock(&u.a->device->mutex);
+        u.qa->ud->rx_failed = i == FAILED;
+        ud_receive_native(u.qa, data, &wc, NULL);
+        u.qa->ud->rx_failed &= i != FAILED;
+        pthread_mutex_unlock(&u.a->device->mutex);
+        CHECK_ROW(i, i < VALID ? conf_quiet(u.a, 1)
+                     : conf_expect(u.a, i, i == VALID ? WC_SUCCESS
+                                                      : WC_LOC_PROT_ERR),
+                  true);
+    }
+}
+
+/* With a READ under way, the peer acknowledges what was never sent. */
+static void
+test_lies_in_acknowledgements(void)
+{
+    REQUIRE(begin(0));
+    conf_post_rdma(p.b, p.qb, WR_RDMA_WRITE, 8, 0, 0, 1);
+    conf_post_rdma(p.b, p.qb, WR_RDMA_READ, 8, 0, 0, 2);
+    qp_lock(p.qb);
+    marks_take(p.qb, p.qb->sq.psn);
+    CU_ASSERT(p.qb->sq.head - p.qb->sq.tail == 2);
+    qp_unlock_idle(p.qb);
+    end();
+}
+
 const struct conf_case lie_cases[] = {
+    CASE(test_lies_in_acknowledgements, ON_MEMCPY),
+    CASE(test_lies_in_datagrams, ON_MEMCPY),
+    CASE(test_lies_repeat_a_read, ON_MEMCPY),
+    CASE(test_lies_in_marks, ON_MEMCPY),
+    CASE(test_lies_in_a_read, ON_MEMCPY),
+    CASE(test_lies_in_a_bind, ON_MEMCPY),
     CASE(test_lies_in_references, ON_MEMCPY),
     CASE(test_lies_to_a_failed_qp, ON_MEMCPY),
     CASE(test_lies_to_a_uc_qp, ON_MEMCPY),

@@ -130,6 +130,7 @@ import(struct conf_ep *ep, const struct row *row)
     poke_all(bytes, row->pokes);
 
     int error = qp_import(qp, bytes, size);
+    CU_ASSERT(error || qp_import(qp, bytes, size) == EINVAL);
     conf_qp_destroy(ep, qp);
     return error;
 }

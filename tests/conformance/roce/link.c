@@ -190,6 +190,13 @@ test_link_checks_datagrams(void)
     REQUIRE(send_datagram(qp->qpn, PEER_QKEY, 4));
     peer.ep_gid[15]--;
     REQUIRE(COUNTER(RX_BAD_ADDRESS) == 2);
+    if (peer.v6) {
+        uint8_t first = peer.ep_gid[0];
+
+        peer.ep_gid[0] = 0xff;
+        REQUIRE(send_datagram(qp->qpn, PEER_QKEY, 4));
+        peer.ep_gid[0] = first;
+    }
 
     REQUIRE(send_datagram(qp->qpn, PEER_QKEY, 5));
     REQUIRE(conf_wait(peer.ep, &wc, 1000) && wc.byte_len == GRH_SIZE + 5);

@@ -49,7 +49,6 @@ test_command_bounds(void)
     REQUIRE(arena_open(&r) && !vm_driver_create_pd(&r.driver->kernel, &pd)
             && !vm_driver_create_srq(&pd, 4, 1, &srq));
 
-
     /* With these limits the rings of a wrong command still fit their pages. */
     struct abi_caps *caps = &vm_host_device(r.vm->host)->caps;
     caps->max_cqe = caps->max_qp_wr = caps->max_srq_wr = caps->max_srq_sge = 1;
@@ -125,6 +124,7 @@ test_command_bounds(void)
 struct mad_send {
     struct pvrdma_sq_wqe_hdr hdr;
     struct pvrdma_sge sge;
+    uint32_t state;
 };
 #define MAD(MEMBER, VALUE) POKE(mad_send, MEMBER, VALUE)
 
@@ -134,7 +134,7 @@ send_mad(const struct drv_pd *pd, struct drv_cq *cq, const struct mad_send *s)
 {
     const struct drv_qp_init init = { DRV_QP_GSI, cq, cq, .max_send_wr = 4,
                                       .max_recv_wr = 4, .sig_all = true };
-    const struct drv_qp_attr ready = { .state = QPS_RTS };
+    const struct drv_qp_attr ready = { .state = s->state };
     struct pvrdma_cqe cqe;
     struct drv_qp qp;
 
@@ -161,6 +161,7 @@ test_mad_bounds(void)
     struct mad_send valid = {
         { .opcode = PVRDMA_WR_SEND, .num_sge = 1, .wr.ud.remote_qpn = 1 },
         { vm_ram_alloc(&r.driver->ram, PAGE)->pages[0], 256, dma.lkey },
+        QPS_RTS,
     };
     const struct {
         enum wc_status status;
@@ -169,6 +170,7 @@ test_mad_bounds(void)
     } rows[] = {
         { WC_SUCCESS, "goes to QP 1", { MAD(hdr.wr.ud.remote_qpn, 2) } },
         { WC_SUCCESS, "carries no MAD" },
+        { WC_WR_FLUSH_ERR, NULL, { MAD(state, QPS_ERR) } },
         { WC_LOC_LEN_ERR, NULL, { MAD(sge.length, 255) } },
         { WC_LOC_PROT_ERR, NULL, { MAD(sge.lkey, dma.lkey + 1) } },
         { WC_LOC_PROT_ERR, NULL, { MAD(sge.addr, ARENA_HOLE) } },
@@ -296,11 +298,14 @@ test_table_bounds(void)
     struct drv_srq srq;
     struct drv_cq cq;
     struct drv_mr mr;
+    struct drv_qp qp;
 
     REQUIRE(arena_open(&r) && !vm_driver_create_pd(&r.driver->kernel, &pd));
+    struct drv_cq *own = conf_vm_cq(r.vm, r.p.a->cq);
+    const struct drv_qp_init init = { DRV_QP_RC, own, own, NULL, 4, 4 };
     struct vm_device *dev = vm_host_device(r.vm->host);
     struct vm_table *tables[] = { &dev->pds, &dev->cqs, &dev->srqs,
-                                  &dev->mrs };
+                                  &dev->qps, &dev->mrs };
     for (size_t i = 0; i < N_OF(tables); i++) {
         uint32_t first = tables[i]->first;
 
@@ -308,6 +313,7 @@ test_table_bounds(void)
         CHECK_ROW(i, i == 0 ? vm_driver_create_pd(&r.driver->kernel, &another)
                      : i == 1 ? vm_driver_create_cq(&r.driver->kernel, 4, &cq)
                      : i == 2 ? vm_driver_create_srq(&pd, 4, 1, &srq)
+                     : i == 3 ? vm_driver_create_qp(&pd, &init, &qp)
                      : vm_driver_create_dma_mr(&pd, &mr), EREMOTEIO);
         tables[i]->first = first;
     }
@@ -336,6 +342,8 @@ test_inbox_bounds(void)
     static struct vm_device dev = { .wake_fd = -1 };
 
     REQUIRE(!gsi_init(&dev));
+    gsi_ring(&dev);             /* For a QP 1 that is gone. */
+    gsi_run(&dev);
     for (int i = 0; i <= 1024; i++) {
         gsi_handle_message(&dev, &(struct port_msg_cm) { .size = 0 });
     }
@@ -394,11 +402,68 @@ test_mad_receive_bounds(void)
         deliver_mad();
         vm_driver_poll(&cq, 1, &cqe);
         CHECK_ROW(i, (int) cqe.status, rows[i].status);
+        if (rows[i].state == QPS_ERR) {
+            vm_driver_produce(&qp.recv);
+            deliver_mad();
+            CU_ASSERT(!vm_driver_poll(&cq, 1, &cqe)
+                      || cqe.status == WC_WR_FLUSH_ERR);
+        }
         CU_ASSERT(!vm_driver_destroy_qp(&qp));
     }
 }
 
+/* The guest rings for objects whose creation waits for the agent. */
+static void
+test_early_doorbells(void)
+{
+    REQUIRE(arena_open(&r));
+    struct vm_device *dev = vm_host_device(r.vm->host);
+    struct vm_qp qp = { .up.dev = dev, .type = ABI_QP_RC };
+    struct vm_cq cq = { .up.dev = dev };
+
+    vm_qp_doorbell(&qp, ABI_UAR_QP_SEND);
+    vm_cq_doorbell(&cq, ABI_UAR_CQ_ARM);
+    CU_ASSERT(conf_roundtrip(&r.p));
+}
+
+/* The indices of a ring are in the RAM, but its entries are not. */
+static void
+test_ring_bounds(void)
+{
+    union gsi_wqe wqe;
+    struct vm_ring ring;
+    uint64_t page = ARENA_HOLE;
+
+    REQUIRE(arena_open(&r));
+    const struct bus *bus = &vm_host_device(r.vm->host)->memory.bus;
+    uint64_t indices = vm_ram_alloc(&r.driver->ram, PAGE)->pages[0];
+
+    guest_memory_write(bus, indices, &(struct abi_indices) { .tail = 1 },
+                       sizeof(struct abi_indices));
+    vm_ring_init(&ring, bus, indices, &page, 4, 32);
+    CU_ASSERT(vm_wqe_pull_recv(&ring, 1, &wqe.recv) == RING_BROKEN);
+}
+
+/* The end of a PD takes only its own objects along. */
+static void
+test_pd_bounds(void)
+{
+    struct drv_pd pds[2];
+    struct drv_srq srqs[2];
+
+    REQUIRE(arena_open(&r));
+    for (int i = 0; i < 2; i++) {
+        REQUIRE(!vm_driver_create_pd(&r.driver->kernel, &pds[i])
+                && !vm_driver_create_srq(&pds[i], 4, 1, &srqs[i]));
+    }
+    CU_ASSERT(!vm_driver_destroy(r.driver, DRV_DESTROY_PD, pds[0].handle));
+    CU_ASSERT(!vm_driver_destroy(r.driver, DRV_DESTROY_SRQ, srqs[1].handle));
+}
+
 const struct conf_case vm_bound_cases[] = {
+    CASE(test_early_doorbells, ON_VM | NOT_RELOADED),
+    CASE(test_ring_bounds, ON_VM | NOT_RELOADED),
+    CASE(test_pd_bounds, ON_VM | NOT_RELOADED),
     CASE(test_doorbell_bounds, ON_VM | NOT_RELOADED | NOT_MAPPED),
     CASE(test_table_bounds, ON_VM | NOT_RELOADED),
     CASE(test_inbox_bounds, ON_VM),

@@ -7,6 +7,7 @@
 
 #include <dirent.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <linux/vfio.h>
 #include <stdlib.h>
 #include <sys/mman.h>
@@ -460,7 +461,47 @@ test_client_never_reads(void)
     REQUIRE(vm_host_has_logged(r.vm->host, "reads no replies"));
 }
 
+/* The largest ranges are looked up first, and this one is a ROM. */
+static void
+test_client_maps_a_large_rom(void)
+{
+    const uint64_t addr = UINT64_C(1) << 40;
+    const off_t size = (off_t) 1 << 32;
+    struct arena r;
+
+    REQUIRE(arena_open(&r));
+    const struct bus *bus = &vm_host_device(r.vm->host)->memory.bus;
+    struct vm_client *c = &r.driver->client;
+    int dir_fd = open("/usr", O_RDONLY | O_CLOEXEC);
+    int fd = memfd_create("rom", MFD_CLOEXEC);
+
+    CU_ASSERT(vm_client_dma_map(c, dir_fd, 0, addr, PAGE, VFC_DMA_READ)
+              == EINVAL);
+    CU_ASSERT(!ftruncate(fd, size)
+              && !vm_client_dma_map(c, fd, 0, addr, size, VFC_DMA_READ));
+    CU_ASSERT(bus_find(bus, addr, false) && !bus_find(bus, addr, true));
+    CU_ASSERT(!vm_client_dma_unmap(c, addr, UINT64_MAX)
+              && !bus_find(bus, addr, false));
+    close(dir_fd);
+    close(fd);
+}
+
+static void
+test_client_too_many_ranges(void)
+{
+    static struct guest_memory memory;
+    const struct vfu_dma_map map = { .addr = PAGE, .size = PAGE };
+
+    memory.all = calloc(GUEST_MEMORY_MAX_RANGES + sizeof *memory.all,
+                        sizeof *memory.all->ranges);
+    memory.all->n_ranges = GUEST_MEMORY_MAX_RANGES;
+    CU_ASSERT(guest_memory_map(&memory, NULL, &map, -1, NULL, NULL) == ENOSPC);
+    free(memory.all);
+}
+
 const struct conf_case vm_protocol_cases[] = {
+    CASE(test_client_maps_a_large_rom, ON_VM | NOT_RELOADED),
+    CASE(test_client_too_many_ranges, ON_VM | NOT_RELOADED),
     CASE(test_client_wrong_sizes, ON_VM),
     CASE(test_client_unknown_commands, ON_VM),
     CASE(test_client_accesses_outside, ON_VM),

@@ -207,6 +207,10 @@ test_guest_srq_index_jumps(void)
         REQUIRE(peer_fails(&r));
         REQUIRE(is_told(&r, EVENT_SRQ_ERR, i + 1, NULL));
         REQUIRE(arena_qp_fails(r.p.qa));
+
+        /* A possible index does not mend the SRQ. */
+        atomic_store(ring->tail, 0);
+        REQUIRE(arena_reconnect(&r, &r.vm->pd, srq) && peer_fails(&r));
     }
     REQUIRE(arena_witness_works(&r));
 }

@@ -12,6 +12,7 @@ import errno
 import fcntl
 import os
 import socket
+import struct
 import sys
 
 sys.dont_write_bytecode = True
@@ -147,6 +148,8 @@ def test_errors():
             assert bool(guest.word('resolved', 7)) == (not index)
 
     with Guest('p1', ALL) as guest:
+        answers(guest, 'vm-leave', step=99)
+        assert guest.word('vm-leave') == errno.EPROTONOSUPPORT
         answers(guest, 'vm-state', problem=b'a\x1fb\x7fc' + b'd' * 256)
         assert 'a?b?c' + 'd' * 250 + '"' in appctl('pvrdma/show',
                                                    '--format=json')
@@ -183,6 +186,7 @@ def test_others_services():
             assert answers(guest, 'cm-listen', own=own) == {
                 f'cm-listen {errno.EEXIST}'}
         answers(other, 'cm-listen', own=b'2', on=0)
+        answers(other, 'cm-listen', own=b'2', on=0, service=9)
         assert answers(other, 'cm-listen', own=b'2') == {
             f'cm-listen {errno.EADDRINUSE}'}
         for guest, own in (owner, b'1'), (other, b'2'):     # 0 is no service.
@@ -252,6 +256,9 @@ def test_others_channels():
                          ('hca-key', dict(qpn=0)), ('transport', dict(op=6)),
                          ('held-stream', dict(fds=TCP))):
         check_channel(name, None, **values)
+    with connected('p3', order=-1) as (a, b, channel):
+        answers(a, 'direct-share', channel=channel, fds=SEALED)
+        assert not b.heard()
     with connected('p3') as (a, b, channel):
         answers(a, 'direct-share', channel=channel, fds=SEALED)
         assert not b.heard()
@@ -265,6 +272,10 @@ def test_others_channels():
         check_channel('direct-share', None, fds=SEALED)
         vsctl(f'remove Interface {port} options max-rate')
 
+    port_client.set_options('p2', direct_group='h')
+    check_channel('direct-share', None, fds=SEALED)
+    port_client.set_options('p2', direct_group='g')
+
     pin_path('tcp')
     check_channel('marks', 'marks')
     check_receiver('marks', 3000)
@@ -276,6 +287,18 @@ def test_others_channels():
         assert answers(a, 'broken', channel=channel) == {'stream'}
         assert not answers(a, 'broken', channel=channel)
         assert 'end' in answers(a, 'broken', channel=channel, lane=4)
+    for order in 1, -1:                 # Streams do not pile up at 'b'.
+        with connected(order=order) as (a, b, channel):
+            for _ in range(1000):
+                a.say('marks', channel=channel)
+            assert not answers(a, 'broken', channel=channel)
+    for wrong in 0, 1:                  # The last mark names another QP.
+        with connected() as (a, b, channel):
+            struct.pack_into('II', a.page, 4096 + 64 * a.rows, 1,
+                             a.qpn + wrong)
+            a.close()
+            wait_for('the end', lambda: 'revoke' in b.heard())
+            assert ('marks' in b.last) == (not wrong)
 
 
 def test_floods():
@@ -302,6 +325,8 @@ def test_floods():
 
 def test_claims():
     """A QP says that it is on a channel which does not lead to its peer."""
+    vsctl('clear Port p3 tag')
+    wait_for('VLAN 0', lambda: not port_client.shown('p3')['vlan'])
     with connected() as (a, b, channel), Guest('p1') as other, \
             Guest('p3') as third:
         for claimed in channel, channel + 1000:

@@ -299,6 +299,8 @@ def arp(operation, mac, sender, target, tag=b""):
 
 for _ in range(int(sys.argv[1])):
     guest.send(arp(1, 1, 1, 99))
+for sender in sys.argv[2:]:
+    guest.send(arp(1, 1, int(sender), 3))
 guest.send(arp(1, 1, 51, 2))
 bridge.send(arp(2, 77, 2, 51))                  # The owner answers.
 bridge.send(arp(1, 1, 52, 3))                   # Not the guest's question.
@@ -353,6 +355,13 @@ def test_companion():
     assert replies == ["51 02:00:00:00:00:4d", "55 " + far["mac"]], replies
     replies = on("h1", sys.executable, "-c", ARP_SCRIPT, "50000")
     assert "55 " + far["mac"] in replies, replies
+
+    # Equal questions get one answer, and 128 can wait.  A slow agent may
+    # answer some before it has read all.
+    for senders, n in ([60] * 9, 1), (range(60, 200), 128):
+        wait_for("the answers", lambda: on(
+            "h1", sys.executable, "-c", ARP_SCRIPT, "0",
+            *map(str, senders)).count(far["mac"]) == n + 1)
 
     # Only a VM's companion is watched.
     assert packet_sockets() == 1

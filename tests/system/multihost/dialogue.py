@@ -7,12 +7,15 @@ import secrets
 import socket
 import struct
 
+import port_client
 import port_messages as pm
-from commands import ctl, scaled, wait_for
+from commands import appctl, ctl, on, scaled, vsctl, wait_for
+from far import rundir
 from impostor import DATA, H1, QPN, Agent
 
 ID, OTHER_ID, GID = '05' * 16, '06' * 16, 'fd00::99'
 ANSWER = b'PVRDMAST' + bytes(8)
+UPLINK = dict(path='hca', hca_gid='::ffff:10.9.0.2', hca_lid=0, hca_mtu=1024)
 
 
 def flip(data, at):
@@ -105,7 +108,8 @@ class Dialogue(contextlib.ExitStack):
 
     def wrong_ends(self):
         return dict(switch='dvs1', from_port=self.third.end['port'],
-                    from_gid=(GID, self.third.gid), to_session=OTHER_ID)
+                    from_gid=(GID, self.third.gid),
+                    to_session=(OTHER_ID, '00' * 16))
 
     def wish(self, **more):
         self.guest_says('connect', 'wish', self.peer)
@@ -127,6 +131,28 @@ class Dialogue(contextlib.ExitStack):
             stream.sendall(data)
             assert bool(stream.recv(16)) == (data == hello), data
         wait_for('the stream', lambda: 'guest channel' in self.effects())
+
+    def open(self, **more):
+        """Returns a new channel, as the host and as the guest name it."""
+        self.host.say('open', **self.opening(**more))
+        assert 'opened' in self.effects()
+        if 'path' not in more:
+            self.dial()
+        return self.channel, dict(channel=self.guest.word(
+            'hca-channel' if 'path' in more else 'channel'))
+
+    def connect_locally(self, other, order=1):
+        """Binds new QPs of the guest and 'other'; returns the guest's wish."""
+        own = dict(qpn=self.guest.add_qp(), peer_qpn=other.add_qp(),
+                   gid=other.address)
+        back = dict(qpn=own['peer_qpn'], peer_qpn=own['qpn'],
+                    gid=self.guest.address)
+        for guest, wish in ((self.guest, own), (other, back))[::order]:
+            guest.say('connect', **wish)
+            guest.heard()
+        self.effects()
+        assert self.guest.word('bound') in (own['qpn'], back['qpn'])
+        return dict(own, channel=self.guest.word('bound', 2))
 
     def opened(self, **more):
         asked = self.host.last['open']
@@ -160,14 +186,42 @@ class Dialogue(contextlib.ExitStack):
         self.own = dict(channel=self.guest.word('bound', 2))
 
 
-def add_host(n, prefix='fd00', options=''):
-    """Gives h1, or the only host, a neighbour with a port and an uplink."""
-    port = f'switch=dvs0 port=h{n}p1 host=h{n} claimed_at=1'
-    ctl(*f"""-- create Host name=h{n} encap_ip="10.1.0.5{n}" encap_port={DATA}
-        features:paths=hca -- create Uplink switch=dvs0 host=h{n} state=up
-        name=u port=1 mtu=1024 gid="::ffff:10.9.0.2" link_layer=ethernet
-        -- create Port switch=dvs0 name=h{n}p1 namespace=5{n}
+def add_port(host, name, number, prefix='fd00', options=''):
+    port = f'switch=dvs0 port={name} host={host} claimed_at=1'
+    ctl(*f"""-- create Port switch=dvs0 name={name} namespace={number}
         -- create Port_Binding {port} up=true hw_version=18 ids=namespace
         options:hca=trusted {options}
-        -- create Port_Gid {port} gid="{prefix}::5{n}"
+        -- create Port_Gid {port} gid="{prefix}::{number}"
         type=rocev2""".split())
+
+
+def add_host(n, *more):
+    """Gives h1, or the only host, a neighbour with a port and an uplink."""
+    ctl(*f"""-- create Host name=h{n} encap_ip="10.1.0.5{n}" encap_port={DATA}
+        features:paths=hca -- create Uplink switch=dvs0 host=h{n} state=up
+        name=u port=1 mtu=1024 gid="::ffff:10.9.0.2"
+        link_layer=ethernet""".split())
+    add_port(f'h{n}', f'h{n}p1', 50 + n, *more)
+
+
+def add_uplinks():
+    vsctl('--may-exist add-port dvs0 u1 -- set Interface u1 type=hca '
+          'options:device=hca1 -- set Interface h1p1 options:hca=trusted',
+          host='h1')
+    wait_for('path hca', lambda: 'verdict: hca' in appctl(
+        'pvrdma/trace', 'h1p1', 'fd00::50', host='h1'), 10)
+
+
+def set_up():
+    port_client.Place.rundir = rundir('h1')
+    vsctl('set Interface h1p1 options:trust=host -- remove Interface h1p2 '
+          'options trust -- set Interface h1p2 options:max-channels=6 -- '
+          'add-port dvs0 h1p3 -- set Interface h1p3 type=pvrdma '
+          'other_config:pvrdma-allowed-peers=h0p1', host='h1')
+    add_host(7, 'fe80', 'options:gateway-for=h1p1')
+    add_port('h0', 'h0p2', 60)
+    for number in 0, 5, 9:
+        on('', *f'ip address add 10.1.0.5{number}/24 dev eth0'.split())
+        add_host(number)
+    wait_for('the ports', lambda: 'belongs to h9p1' in appctl(
+        'pvrdma/trace', 'h1p3', 'fd00::59', host='h1', check=False))

@@ -18,9 +18,10 @@ sys.dont_write_bytecode = True
 import port_client                                      # noqa: E402
 import port_messages as pm                              # noqa: E402
 from commands import (                                  # noqa: E402
-    appctl, on, run_tests, scaled, vsctl, wait_for)
+    appctl, run_tests, scaled, vsctl, wait_for)
 from dialogue import (                                  # noqa: E402
-    ANSWER, GID, ID, OTHER_ID, Dialogue, Host, add_host, flip)
+    ANSWER, GID, ID, OTHER_ID, UPLINK, Dialogue, Host, add_uplinks, flip,
+    set_up)
 from far import pid_of, rundir                          # noqa: E402
 from impostor import CONTROL, H1, QPN                   # noqa: E402
 
@@ -68,7 +69,6 @@ FORMS = {
     'cm': 'switch port ' + CM,
     'cm-failed': CM + ' error..',
 }
-UPLINK = dict(path='hca', hca_gid='::ffff:10.9.0.2', hca_lid=0, hca_mtu=1024)
 WRONG_UPLINK = dict(hca_gid=None, hca_lid=1 << 16, hca_mtu=(1000, 128, 8192))
 END = dict(gid=GID, lid=0, qpn=1, bulk_qpn=2, psn=3, mtu=1024)
 
@@ -139,6 +139,7 @@ def test_greetings():
 
 def test_following():
     with Dialogue(0) as d:
+        d.callback(port_client.Endpoint('h1p1', hello=False).close)
         d.host.say('wish', **d.wish())
         d.effects()
         answer = dict(port='h1p1', qpn=d.guest.qpn, answer=2, reason='r',
@@ -278,6 +279,12 @@ def test_waiting():
             d.guest.say('cm', own_gid=d.guest.address, gid=silent)
         assert f'cm {errno.ENOBUFS}' in d.guest.heard()
 
+        # Nor do requests that come back wait then.
+        d.guest_says('cm', 'cm', dict(own_gid=d.guest.address,
+                                      gid=d.peer['gid']))
+        d.host_says('cm-failed', f'guest cm {errno.ENOBUFS}',
+                    dict(d.host.last['cm'], error=errno.ECONNREFUSED))
+
 
 def channel_name(guest):
     """A guest can read it from the channel's ticket, and pass it on."""
@@ -313,6 +320,9 @@ def test_shares():
                                    from_gid=d.third.gid))
         assert d.effects() == {'unwanted'}
         assert not is_opened(ID) and not is_opened(host=d.third)
+        d.host.say('open', **d.opening(from_session=OTHER_ID, from_port='h0p2',
+                                       from_gid='fd00::60'))
+        assert d.effects() == {'refused'}
         assert is_opened() and not is_opened()
 
         d.guest_says('resolve', 'resolve', dict(d.peer, qpn=d.guest.add_qp(4)))
@@ -324,6 +334,45 @@ def test_shares():
         for has_room in True, False:
             wish_more()
             assert is_opened() == has_room
+
+    with Dialogue(9, port='h1p2') as d:
+        wish = d.wish()
+        for n in range(7):
+            d.host.say('wish', **dict(wish, session=secrets.token_hex(16)))
+            assert ('open' in d.effects()) == (n < 6)
+
+
+def test_others_shares():
+    """A session's datagrams make no room for another session's channels."""
+    for gid in 'fd00::50', GROUP:
+        with Dialogue(0, port='h1p2') as d:
+            d.wish()
+            d.guest.say('disconnect', qpn=d.guest.qpn)
+            d.other.say('resolve', qpn=d.other.add_qp(4), gid=pm.gid_of(gid))
+            for n in range(3):
+                d.host.say('open', **d.opening(from_session=f'{n + 1:032x}'))
+            d.effects()
+            asked = d.host.last['mcast' if gid == GROUP else 'resolve']
+            d.host_says('members' if gid == GROUP else 'resolved', 'want',
+                        dict(asked, target=ID, members=[d.host.end]))
+            d.host_says('open', 'opened',
+                        d.opening(to_session=asked['session']),
+                        to_session=d.host.last['wish']['session'],
+                        from_session=OTHER_ID)
+
+
+def test_lost_address():
+    """The port loses a GID while a datagram's destination is looked up."""
+    def set_address(words, is_there):
+        vsctl(words, host='h1')
+        wait_for('the GIDs', lambda: any(d.guest.gid(1)) == is_there)
+
+    with Dialogue(0, port='h1p3', qp_type=4) as d:
+        set_address('set Interface h1p3 options:ip=10.8.0.3', True)
+        d.guest_says('resolve', 'resolve', dict(d.peer, gid_index=1))
+        set_address('remove Interface h1p3 options ip', False)
+        d.host.say('resolved', **d.host.last['resolve'], target=ID)
+        assert d.effects() == {'guest resolved'}
 
 
 def fall_behind(d):
@@ -365,6 +414,12 @@ def test_direct():
             d.host.say('opened', **d.opened(**{**offer, **change}))
             assert ('guest socket' in d.effects()) == bool(flags
                                                            and not change)
+    with Dialogue(0, pm.SOCKETS, 'h1p2') as d:
+        d.wish()
+        d.open(from_session=OTHER_ID)
+        fall_behind(d)
+        d.host.say('open', **d.opening(direct=4, relay=0))
+        assert 'guest socket' not in d.effects()
     for version in 4, 5:
         appctl('pvrdma/retry-streams', host='h1')
         with Dialogue(0, pm.SOCKETS, 'h1p2') as d:
@@ -402,6 +457,10 @@ def test_datagrams():
             d.host.say('mcast', **{**d.host.end, **change}, mgid=GROUP)
             d.effects()
             assert len(d.host.last.pop('members')['members']) == (not change)
+        d.third.say('unmcast', **d.host.end, mgid=GROUP)
+        d.effects()
+        d.guest_says('detach', 'members',
+                     dict(qpn=d.guest.qpn, mgid=pm.gid_of(GROUP)))
         d.guest_says('resolve', 'mcast', dict(d.peer, gid=pm.gid_of(GROUP)))
         d.host_says('members', 'want',
                     dict(session=asked['session'], mgid=GROUP,
@@ -434,14 +493,6 @@ def test_cm():
         d.host_says('cm', 'guest cm',
                     dict(request, gone=True, endpoint=f'{2047:032x}'),
                     endpoint=f'{2048:032x}')
-
-
-def add_uplinks():
-    vsctl('--may-exist add-port dvs0 u1 -- set Interface u1 type=hca '
-          'options:device=hca1 -- set Interface h1p1 options:hca=trusted',
-          host='h1')
-    wait_for('path hca', lambda: 'verdict: hca' in appctl(
-        'pvrdma/trace', 'h1p1', 'fd00::50', host='h1'), 10)
 
 
 def check_goals(d, made):
@@ -540,13 +591,17 @@ def test_transport():
             d.guest.say('transport', **d.own, op=6)
             d.host_says('transport-open',
                         'guest transport' if flags else 'transport-end',
-                        dict(attempt, **END), mtu=(1000, 8192))
+                        dict(attempt, **END), mtu=(1000, 8192),
+                        lane=1 if flags else ())
             assert ('transport' in d.guest.last) == bool(flags)
             if flags:
                 d.in_vain('transport-opened', attempt, END)
                 d.guest_says('transport', 'transport-opened',
                              dict(d.own, op=4, attempt=5), attempt=6, lane=1,
                              channel=0, op=5)
+                for op in 6, 4:         # It carries, and is made again.
+                    d.guest.say('transport', **d.own, op=op, attempt=5)
+                assert 'transport-opened' not in d.effects()
                 d.host_says('transport-end', 'guest transport',
                             dict(attempt, error=errno.ECANCELED), attempt=6,
                             lane=1)
@@ -570,15 +625,5 @@ def test_transport():
         assert 'guest end' not in d.effects()
 
 
-port_client.Place.rundir = rundir('h1')
-vsctl('set Interface h1p1 options:trust=host -- remove Interface h1p2 options '
-      'trust -- set Interface h1p2 options:max-channels=6 -- add-port dvs0 '
-      'h1p3 -- set Interface h1p3 type=pvrdma '
-      'other_config:pvrdma-allowed-peers=h0p1', host='h1')
-add_host(7, 'fe80', 'options:gateway-for=h1p1')
-for number in 0, 5, 9:
-    on('', *f'ip address add 10.1.0.5{number}/24 dev eth0'.split())
-    add_host(number)
-wait_for('the ports', lambda: 'belongs to h9p1' in appctl(
-    'pvrdma/trace', 'h1p3', 'fd00::59', host='h1', check=False))
+set_up()
 run_tests(globals(), sys.argv[1:])

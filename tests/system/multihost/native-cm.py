@@ -76,12 +76,22 @@ def check_guest(bed):
     for kind in REQ, REP, RTU:
         assert bed.guest_says(cm(kind)) == {(CM, kind)}
 
+    with pm.Guest('p1', pm.HCA, has_pidfd=False) as nameless:
+        nameless.say('cm-listen', own=b'2', service=0x1061001)
+        nameless.say('cm', **cm(REQ, own=b'2'))
+        assert nameless.heard() >= {'cm-listen', f'cm {errno.ENODEV}'}
+    assert not bed.effects()
+
     for _ in range(1500):       # The helper reads none of them.
         bed.guest.say('cm', **cm(RTU))
         if found := bed.guest.heard():
             break
     assert found == {f'cm {errno.ENOBUFS}'}
-    wait_for('the backlog', lambda: not bed.effects())
+    bed.guest.say('cm', **cm(REP, qpn=QPN + 1))
+    for _ in range(1500):
+        if not (found := bed.effects()):
+            break
+        assert (CM, REJ) not in found
 
 
 def check_gateway():
@@ -99,6 +109,9 @@ def check_gateway():
 
 
 def test_refusals():
+    with pm.Guest('p1', pm.HCA) as guest:       # No helper knows its peer.
+        guest.say('cm', **cm(RTU))
+        assert 'cm' in guest.heard()
     bed = Bed()
     for values, found in ((dict(service=1), set()), (dict(own=b'2'), set()),
                           ({}, {'cm-listen'}),

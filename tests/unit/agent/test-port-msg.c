@@ -158,7 +158,12 @@ static void
 test_port_msg_refuses_the_rest(void)
 {
     size_t attrs = sizeof(struct port_msg_attrs);
+    const struct port_msg_hdr liar = { 1, PORT_MSG_ATTRS, .xid = 1 };
 
+    CU_ASSERT(port_msg_validate(&liar, attrs, 0, PORT_MSG_FROM_ENDPOINT));
+    CU_ASSERT(port_msg_validate(NULL, 0, 0, PORT_MSG_FROM_ENDPOINT));
+    CU_ASSERT_STRING_EQUAL(port_msg_type_name(999), "unknown");
+    CU_ASSERT_STRING_EQUAL(port_path_name(200), "unknown");
     CU_ASSERT_EQUAL(port_msg_validate("x", 1, 0, PORT_MSG_FROM_ENDPOINT),
                     EMSGSIZE);
     CU_ASSERT_EQUAL(validate(99, attrs, 1, 0, PORT_MSG_FROM_ENDPOINT),

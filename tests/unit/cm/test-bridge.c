@@ -128,6 +128,11 @@ test_bridge_limits(void)
     for (size_t i = 0; i <= MAX_UNHEARD; i++) {
         CHECK_ROW(i, connect_in(msg), i < MAX_UNHEARD);
     }
+
+    /* The session has not replied yet. */
+    bridge_conn_handle_event(&(struct rdma_cm_event) {
+        .id = &ids[0]->up, .event = RDMA_CM_EVENT_ESTABLISHED });
+    CU_ASSERT(last_said().kind == CM_MSG_REQ);
     bridge_conn_end_all(&session, NULL);
 }
 

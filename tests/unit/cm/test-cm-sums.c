@@ -25,7 +25,7 @@ static struct {
     int from;
     struct port_msg_cm msg;
 } wire[N_SLOTS];
-static int n_sent, n_delivered;
+static int n_sent, n_delivered, n_dreqs;
 
 static void
 send_msg(struct cm_table *table, struct port_msg_cm *msg)
@@ -48,6 +48,7 @@ accept_request(struct cm_table *table, const struct port_msg_cm *in,
 static void
 handle_event(struct cm_conn *conn, const struct cm_event *event)
 {
+    n_dreqs += event->kind == CM_EVENT_DREQ;
     if (event->kind == CM_EVENT_REPLY) {
         cm_conn_confirm(conn);
     } else if (conn->state == CM_CLOSED) {
@@ -182,6 +183,18 @@ test_cm_sums_repeats(void)
     }
 }
 
+static void
+test_cm_sums_repeated_dreq(void)
+{
+    begin();
+    cm_conn_disconnect(&ends[0].conns[0]);
+    wire[n_sent % N_SLOTS] = wire[(n_sent - 1) % N_SLOTS];
+    n_sent++;
+    n_dreqs = 0;
+    deliver();
+    CU_ASSERT_EQUAL(n_dreqs, 1);
+}
+
 int
 main(void)
 {
@@ -191,6 +204,7 @@ main(void)
         { "peer is gone", test_cm_sums_peer_is_gone },
         { "old peer", test_cm_sums_old_peer },
         { "repeats", test_cm_sums_repeats },
+        { "repeated DREQ", test_cm_sums_repeated_dreq },
         CU_TEST_INFO_NULL,
     };
     CU_SuiteInfo suites[] = {

@@ -569,14 +569,29 @@ test_moves_check_questions(void)
     CU_ASSERT(!forge(CHAN_OP_MOVE_ASK, 50, none));
     atomic_store(&qp->state, QPS_RTS);
 
+    /* The QP has a goal, but not the one that is named. */
+    struct channel other = { .id = 7 };
+    struct lane goal = { .owner = &other };
+    goal.transport = ends[1].channel->lanes[1]->transport;
+    other.lanes[0] = &goal;
+    qp->goal = &other;
+    CU_ASSERT(!forge(CHAN_OP_MOVE_ASK, 60, (struct poke[N_POKES]) {
+        SET(msg.target, CHAN_MOVE_GOAL) }) && qp_lane(qp) != &goal);
+    CU_ASSERT(qp_move(qp)->state == QP_MOVE_NONE);
+    qp->goal = NULL;
+
+    ends[1].channel->loop = true;
+    CU_ASSERT(!forge(CHAN_OP_MOVE_ASK, 62, none));
+    ends[1].channel->loop = false;
+
     /* The target has lost its stream. */
     struct lane *target = ends[1].channel->lanes[1];
     struct transport_lane *transport = target->transport;
     target->transport = NULL;
-    CU_ASSERT(!forge(CHAN_OP_MOVE_ASK, 51, none)
+    CU_ASSERT(!forge(CHAN_OP_MOVE_ASK, 71, none)
               && qp_move(qp)->state == QP_MOVE_NONE);
     target->transport = transport;
-    CU_ASSERT(forge(CHAN_OP_MOVE_ASK, 52, none) == 1);
+    CU_ASSERT(forge(CHAN_OP_MOVE_ASK, 72, none) == 1);
     close_bed();
 }
 
@@ -601,6 +616,28 @@ test_moves_check_answers(void)
     close_bed();
 }
 
+/* A question may come before the QP is bound. */
+static void
+test_moves_check_early_questions(void)
+{
+    enum { STRANGER, TRAVELLER, OLD_STREAM, VALID };
+
+    open_bed();
+    struct qp *qp = ends[1].flows[0].qp;
+    for (int i = 0; i <= VALID; i++) {
+        qp->bound = 0;
+        qp->travels = i == TRAVELLER;
+        forge(CHAN_OP_MOVE_ASK, 1, (struct poke[N_POKES]) {
+            SET(msg.from, qp->peer_qpn + (i == STRANGER)) });
+        CHECK_ROW(i, !qp_move(qp)->early_on, i <= TRAVELLER);
+        qp->bound = QP_BOUND;
+        qp_move(qp)->early_epoch -= i == OLD_STREAM;
+        qp_move_bound(qp, fake_ns);
+        CHECK_ROW(i, qp_move(qp)->asked, i == VALID);
+    }
+    close_bed();
+}
+
 int
 main(void)
 {
@@ -617,5 +654,6 @@ main(void)
     CU_ADD_TEST(suite, test_moves_bound_is_late);
     CU_ADD_TEST(suite, test_moves_check_questions);
     CU_ADD_TEST(suite, test_moves_check_answers);
+    CU_ADD_TEST(suite, test_moves_check_early_questions);
     return cunit_run();
 }

@@ -175,6 +175,31 @@ test_direct_checks_requests(void)
     publish((struct poke[N_POKES]) { SET(entry.access, ACCESS_REMOTE_READ) });
     CU_ASSERT(executes(WR_RDMA_READ) && !repeats(WR_RDMA_WRITE));
 
+    /* A list of SGEs, and a region whose memory has changed. */
+    publish(none);
+    CU_ASSERT(executes(WR_RDMA_WRITE));
+    wqe->n_sge = 2;
+    CU_ASSERT(!repeats(WR_RDMA_WRITE));
+    wqe->n_sge = 1;
+    atomic_store(&map_events_busy, UINT32_MAX);
+    CU_ASSERT(!repeats(WR_RDMA_WRITE));
+    atomic_store(&map_events_busy, 0);
+
+    /* The peer has shared nothing yet. */
+    publish((struct poke[N_POKES]) {
+        SET(gate, direct_gate_name(0, PEER_QPN, 0) | DIRECT_GATE_RIGHTS) });
+    the_link.peer_serial = 0;
+    CU_ASSERT(!executes(WR_RDMA_WRITE));
+    the_link.peer_serial = PEER_SERIAL;
+
+    /* The gate changes during a copy: here by that copy. */
+    struct mr *mr = (struct mr *) mr_lookup(&device, LOCAL_KEY);
+    struct direct_table *table
+        = (void *) the_link.views[DIRECT_SLOT_TABLE].base;
+    publish(none);
+    mr->extents[0].base = (void *) &table->gates[PEER_QPN].word;
+    CU_ASSERT(!fetches());
+
     /* The peer has withdrawn the file. */
     publish((struct poke[N_POKES]) { SET(entry.serial, 0) });
     the_link.views[DIRECT_FIRST_FILE].serial = 0;
@@ -201,6 +226,19 @@ test_direct_checks_references(void)
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
         CHECK_ROW(i, copy_can_refer(bypass, &qp, &rows[i]), !i);
     }
+    owner.keepers[0].qp = NULL;
+    CU_ASSERT(!copy_can_refer(bypass, &qp, rows));
+    owner.keepers[0].qp = &qp;
+
+    /* A fast region may be invalidated before the peer fetches. */
+    struct mr *mr = (struct mr *) mr_lookup(&device, LOCAL_KEY);
+    const struct chan_reth local = { IOVA, LOCAL_KEY, SIZE };
+    publish((struct poke[N_POKES]) { SET(entry.serial, 0), SET(key, LOCAL_KEY),
+                                     SET(entry.key, LOCAL_KEY) });
+    CU_ASSERT(copy_can_refer(bypass, &qp, &local));
+    mr->fast = (void *) mr;
+    CU_ASSERT(!copy_can_refer(bypass, &qp, &local));
+
     users.mapped[DIRECT_FIRST_FILE]++;
     CU_ASSERT(!copy_can_refer(bypass, &qp, rows));
 }
@@ -244,6 +282,18 @@ test_direct_checks_files(void)
         /* A mapping forbids this seal. */
         CHECK_ROW(i, !fcntl(fd, F_ADD_SEALS, F_SEAL_WRITE), i > 0);
         close(fd);
+    }
+
+    /* A file that cannot be written, and users without a table. */
+    for (int is_sealed = 1; is_sealed >= 0; is_sealed--) {
+        int fd = memfd_create("peer", MFD_ALLOW_SEALING);
+
+        CU_ASSERT(!ftruncate(fd, sizeof(struct direct_users))
+                  && !fcntl(fd, F_ADD_SEALS, SEAL | is_sealed * F_SEAL_WRITE));
+        direct_handle(&device, &(struct port_msg_direct) {
+            .channel = 1, .slot = DIRECT_SLOT_USERS, .serial = 30 }, fd);
+        CU_ASSERT(the_link.views[DIRECT_SLOT_USERS].serial == 30U * !is_sealed
+                  && !the_link.peer_serial);
     }
 }
 

@@ -306,6 +306,16 @@ test_solicit_answers(void)
     CU_ASSERT(!solicit_decode_answer(solicitation, sizeof solicitation, gid));
 }
 
+/* A saved position lies beyond its frame. */
+static void
+test_nic_wrong_position(void)
+{
+    for (uint32_t n = 13; n <= 14; n++) {
+        nic_set_position(nic, (struct nic_position) { n, { 0, 0, 0, 10 } });
+        CU_ASSERT_EQUAL(nic_get_position(nic).n_received, n % 14);
+    }
+}
+
 int
 main(void)
 {
@@ -323,5 +333,6 @@ main(void)
     CU_ADD_TEST(suite, test_nic_scan);
     CU_ADD_TEST(suite, test_solicit_refuses);
     CU_ADD_TEST(suite, test_solicit_answers);
+    CU_ADD_TEST(suite, test_nic_wrong_position);
     return cunit_run();
 }

@@ -1058,6 +1058,20 @@ test_cm_sums_of_others(void)
     }
 }
 
+/* A guest that does not answer a DREQ hears it once a tick, for a while. */
+static void
+test_cm_unanswered_dreq(void)
+{
+    start_established();
+    peer_says(CM_MSG_DREQ);
+    CU_ASSERT(guest_gets(DREQ));
+    peer_says(CM_MSG_DREQ);
+    CU_ASSERT(!guest_gets(DREQ));
+    tick(20);
+    tick(1);
+    CU_ASSERT(quiet());
+}
+
 int
 main(void)
 {
@@ -1088,6 +1102,7 @@ main(void)
     CU_ADD_TEST(suite, test_cm_values_beyond_bounds);
     CU_ADD_TEST(suite, test_cm_sums_of_others);
     CU_ADD_TEST(suite, test_cm_late_redirections);
+    CU_ADD_TEST(suite, test_cm_unanswered_dreq);
     int status = cunit_run();
     cm_proxy_destroy(proxy);
     return status;

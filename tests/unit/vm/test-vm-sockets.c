@@ -9,6 +9,8 @@
 #include <sys/socket.h>
 
 #include "frontend/vm/carrier/vhost-user.h"
+#include "frontend/vm/host/vfio-user.h"
+#include "frontend/vm/journal/records.h"
 #include "frontend/vm/migration/migration.h"
 #include "frontend/vm/migration/qtest.h"
 #include "support/cunit-run.h"
@@ -105,6 +107,30 @@ test_sockets_keeper(void)
     CU_ASSERT(!keeper_msg_receive(socket_with(msg, 8), NULL));
 }
 
+/* A dead worker's journal says how far it has read. */
+static void
+test_sockets_resumption(void)
+{
+    static struct vfu_stream stream;
+    struct vfu_server server;
+
+    for (size_t more = 0; more < 2; more++) {
+        stream.n_bytes = sizeof stream.input + more;
+        vfu_resume(&server, -1, &stream);
+        CHECK_ROW(more, vfu_is_between_messages(&server), more > 0);
+    }
+}
+
+static void
+test_sockets_state_size(void)
+{
+    struct record_writer w = { NULL };
+
+    CU_ASSERT(!record_add(&w, STATE_PD, 1, STATE_MAX_SIZE)
+              && w.error == EFBIG);
+    free(w.bytes);
+}
+
 int
 main(void)
 {
@@ -114,5 +140,7 @@ main(void)
     CU_ADD_TEST(suite, test_sockets_vhost_user);
     CU_ADD_TEST(suite, test_sockets_qtest);
     CU_ADD_TEST(suite, test_sockets_keeper);
+    CU_ADD_TEST(suite, test_sockets_resumption);
+    CU_ADD_TEST(suite, test_sockets_state_size);
     return cunit_run();
 }

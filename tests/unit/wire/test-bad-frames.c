@@ -83,8 +83,12 @@ check(int line, bool (*takes)(size_t), const uint8_t *valid, size_t size,
         if (!row.is_unsealed) {
             seal(headers);
         }
-        check_row(__FILE__, line, i, takes(row.size ? row.size : size),
-                  i == n);
+
+        size_t length = row.size ? row.size : size;
+        check_row(__FILE__, line, i, takes(length), i == n);
+        frame = memmove(room + ROOM - length, room, length);
+        check_row(__FILE__, line, i, takes(length), i == n);
+        frame = room;
     }
     while (size--) {
         CU_ASSERT(!takes(size));
@@ -218,6 +222,15 @@ test_roce(void)
           { .is_unsealed = true });
     CHECK(is_roce, v6, ROW(B(13, 0)), ROW(B(14, 0x40)), ROW(B(19, 24)),
           ROW(B(20, 6)), ROW(MAPPED(22)), ROW(MAPPED(38)));
+
+    /* Another station's frame that is not RoCE. */
+    struct packet_flow flow = { .own_gid = { [10] = 0xff, 0xff } };
+    CU_ASSERT(frame_decode(v4, 14, v4 + 6, &flow, NULL) == FRAME_NOT_OURS);
+
+    /* A guest names addresses of two families. */
+    CU_ASSERT(!frame_can_address(&flow));
+    memcpy(flow.peer_gid, flow.own_gid, sizeof flow.peer_gid);
+    CU_ASSERT(frame_can_address(&flow));
 }
 
 static bool
@@ -239,6 +252,15 @@ test_bth(void)
           ROW(B(0, 0x2c)), ROW(B(0, 0x44)), { { B(0, 0x66) }, 12 },
           { .size = 32 }, { { B(0, 4) }, 12 + 4100 },
           ROW(B(0, 16), B(12, 0x20)), { { B(0, 17), B(12, 0x40) }, 16 });
+
+    /* A READ is never solicited, and UC has none. */
+    struct packet_flow flow;
+    struct transport_rx rx;
+    frame[1] = 0x80;
+    CU_ASSERT(bth_decode(frame, sizeof read, &flow, &rx) == BTH_MESSAGE
+              && !(chan_flags(rx.hdr.w0) & CHAN_SOLICITED));
+    flow.unreliable = true;
+    CU_ASSERT(!bth_encode(frame, rx.hdr, rx.ext, &flow));
 }
 
 static bool
