@@ -674,7 +674,7 @@ shadow_bus_register(struct shadow_link *link, const struct mr *dma,
     struct want want = want_sge(dma, sge, ACCESS_LOCAL_WRITE);
     struct hca_sge unused;
 
-    if (!sge->length || !mr_covers(dma, dma->pd, sge->addr, sge->length, 0)) {
+    if (!sge->length) {
         return 0;
     }
     want.write = is_mapped(&want);

@@ -907,8 +907,7 @@ accept_binding(struct wish *w, struct channel *c)
     bool ok = fw && name_each_other(w, fw)
               && (c->path != PORT_PATH_HCA
                   || (!wish_why_no_hca(w) && !far_wish_check_ipsec(w)))
-              && (w->state == WISH_PENDING
-                  || (w->state == WISH_BOUND && w->channel == c));
+              && (w->state == WISH_PENDING || w->channel == c);
 
     if (ok && w->state == WISH_PENDING) {
         join(w, fw, c);

@@ -43,7 +43,7 @@ vhu_peek(int fd, struct vhu_request *r)
     fd_msg_take(&m, &r->fd);
 
     size_t size = sizeof r->header + r->header.size;
-    if (n != sizeof r->header || r->header.size > MAX_PAYLOAD
+    if (r->header.size > MAX_PAYLOAD
         || recv(fd, &packet, size, flags) != (ssize_t) size) {
         return EPROTO;
     }

@@ -30,7 +30,7 @@ writable_bits(const struct vm_device *dev, unsigned int offset)
     if (word == PCI_COMMAND) {
         bits = PCI_COMMAND_MEMORY | PCI_COMMAND_MASTER | PCI_COMMAND_PARITY
                | PCI_COMMAND_SERR | PCI_COMMAND_INTX_DISABLE;
-    } else if (word >= PCI_BASE_ADDRESS_0 && bar <= ABI_BAR_UAR) {
+    } else if (bar <= ABI_BAR_UAR) {    /* Below the BARs, it has wrapped. */
         bits = -(uint32_t) dev->server.regions[bar].size;
     } else if (word == MSIX_CAPABILITY) {
         bits = (uint32_t) (PCI_MSIX_FLAGS_ENABLE | PCI_MSIX_FLAGS_MASKALL)
