@@ -233,8 +233,12 @@ main(int argc, char *argv[])
              "to %d connections", MAX_CONNECTIONS);
     }
     is_server = argc == 5;
+
+    double start_s = now_s();
+    say("connecting");
     (argv[1][0] == 't' ? connect_tcp : connect_verbs)(argv[2], argv[3],
                                                       (int) n);
+    printf("connected in %f s\n", now_s() - start_s);
     for (struct connection *c = connections; c < connections + n; c++) {
         struct epoll_event event = { .events = EPOLLIN, .data.ptr = c };
 
@@ -246,8 +250,8 @@ main(int argc, char *argv[])
     }
 
     long n_echoes = run_once(epoll_fd);
-    double start_s = now_s();
 
+    start_s = now_s();
     say("running");
     while (is_server || now_s() < start_s + seconds) {
         n_echoes += run_once(epoll_fd);

@@ -31,6 +31,8 @@ PROGRAMS = {
                       programs.qperf(run, 'bw', 65536, False), QPERF),
     'epoll': Program('epoll, {} connections', programs.echo, {}, 1,
                      CONNECTIONS),
+    'connect': Program('set-up, {} connections', programs.connect, {}, 200,
+                       CONNECTIONS),
     'mpi': Program('MPI ping-pong 8 B', lambda run, _: programs.netpipe(run),
                    {'NPopenmpi': 'netpipe-openmpi'}),
     'allreduce': Program('MPI allreduce 1 MiB',

@@ -93,15 +93,27 @@ def qperf(run: Run, test: str, size: int, polls: bool) -> Figures:
                        counts)
 
 
-def echo(run: Run, n_connections: int) -> Figures:
+def measure_echo(run: Run, n_connections: int, seconds: float, begin: str,
+                 end: str) -> tuple[list[float], list[float]]:
     client, server = run.bed
     words = (run.echo, 'verbs' if run.rdma else 'tcp', server.address,
              next(tcp_ports), n_connections)
     with started(run.at(server, *words)) as (output, _):
         read_until(output, 'listening')
-        (n, seconds), counts = measure(run, run.at(client, *words, 1),
-                                       'running', SUMMARY)
+        return measure(run, run.at(client, *words, seconds), begin, end)
+
+
+def echo(run: Run, n_connections: int) -> Figures:
+    (n, seconds), counts = measure_echo(run, n_connections, 1, 'running',
+                                        SUMMARY)
     return per_message(n, seconds, counts)
+
+
+def connect(run: Run, n_connections: int) -> Figures:
+    """The figures are for one connection, with its queues and its region."""
+    (seconds,), counts = measure_echo(run, n_connections, 0.01, 'connecting',
+                                      r'connected in (\S+)')
+    return per_message(n_connections, seconds, counts)
 
 
 def mpirun(run: Run, *program: str, n_ranks: int = 2) -> list[str]:
