@@ -295,7 +295,7 @@ test_keys_of_a_lying_peer(void)
 
     HEAR(TELL, .rkey = 7, .hca_rkey = 1, .channel = 100);
     HEAR(TELL, .rkey = 7, .hca_rkey = 1, .error = EIO);
-    HEAR(TELL, .rkey = 0, .hca_rkey = 1);
+    CU_ASSERT(!HEAR(TELL, .rkey = 0, .hca_rkey = 1));
     HEAR(ANSWER, .rkey = 7, .hca_rkey = 1);
     HEAR(INVALIDATE, .rkey = 7);
     HEAR(TOLD, .rkey = 7);

@@ -129,6 +129,7 @@ test_lies_in_requests(void)
         { 0, { WRITE, CHAN_LAST, 8 }, .is_in_write = true },
         { BAD, { WRITE, 0, 9 }, .is_in_write = true },
         { BAD, { WRITE, WHOLE, 8, 8 }, .is_in_write = true },
+        { BAD, { CHAN_OP_SEND, WHOLE, 8 }, .is_in_write = true },
         { BAD, { CHAN_OP_SEND, CHAN_LAST, 8 }, .is_in_write = true },
         { BAD, { READ, CHAN_FIRST, 0, 8 } },
     };
@@ -171,6 +172,7 @@ test_lies_fill_the_replies(void)
     CU_ASSERT(tell(again).resp.n_replies == REPLY_MAX);
     again = (struct lie) { CHAN_OP_FETCH_ADD, WHOLE, .psn = again.psn - 2 };
     CU_ASSERT(tell(again).resp.n_replies == REPLY_MAX);
+    CU_ASSERT(!qp_rc(p.qb)->replies.first);     /* None was overwritten. */
     CU_ASSERT(tell(small).resp.nak_sent);
     end();
 }
@@ -332,6 +334,7 @@ test_lies_to_a_uc_qp(void)
         CHECK_ROW(i, after.psn == psn, i > 0);
         CHECK_ROW(i, after.op || after.refusal || after.nak_sent, false);
         CHECK_ROW(i, p.b->buf[0], i ? 0 : GUARD);
+        CHECK_ROW(i, tell(rows[3]).resp.psn, after.psn);
         end();
     }
 }
@@ -375,10 +378,15 @@ test_lies_repeat_a_read(void)
     const struct responder resp = tell(large).resp;
     CU_ASSERT(resp.n_replies == 1);
 
+    const struct lie write = { CHAN_OP_WRITE, WHOLE, 8, 8, -1 };
+    struct reply_record *record = qp_rc(p.qb)->replies.records;
+
     /* No atomic operation has had this PSN. */
-    qp_rc(p.qb)->replies.records[0].psn = (resp.psn - 1) & CHAN_PSN_MASK;
+    record->psn = (resp.psn - 1) & CHAN_PSN_MASK;
     const struct lie atomic = { CHAN_OP_FETCH_ADD, WHOLE, .psn = -1 };
     CU_ASSERT(tell(atomic).resp.n_replies == 1);
+    record->valid = true;       /* One has, but a WRITE does not repeat it. */
+    CU_ASSERT(tell(write).resp.n_replies == 1);
     large.psn = -500;
     CU_ASSERT(tell(large).resp.n_replies == 2);
     end();
@@ -391,7 +399,8 @@ test_lies_in_marks(void)
     REQUIRE(begin(0));
     conf_post_rdma(p.b, p.qb, WR_RDMA_WRITE, 8, 0, 0, 1);
     qp_lock(p.qb);
-    for (int i = 3; i >= 0; i--) {
+    for (int i = 4; i >= 0; i--) {
+        atomic_store(&p.qb->state, i == 4 ? QPS_SQE : QPS_RTS);
         p.qb->type = i == 2 ? QP_UC : QP_RC;
         p.qb->bound = i == 1 ? QP_OFFLOADED : QP_BOUND;
         marks_take(p.qb, mark_encode(0, i == 3 ? CHAN_MAX_BINDING : 0,
@@ -481,7 +490,73 @@ test_lies_in_acknowledgements(void)
     end();
 }
 
+/* A region's key in place of a window's. */
+static void
+test_lies_in_keys(void)
+{
+    struct windowed w;
+
+    REQUIRE(conf_windowed_open(&w, QP_RC, MW_TYPE_2));
+    void *aux = w.mr->aux;
+    w.mr->aux = w.mw;
+    conf_post(w.p.qb, &(struct conf_wr) {
+        .wr_id = 1, .opcode = WR_BIND_MW, .rkey = w.mr->key,
+        .remote_addr = (uintptr_t) w.p.b->buf, .mw_length = 8,
+        .mw_lkey = w.mr->key });
+    CU_ASSERT(conf_expect(w.p.b, 1, WC_MW_BIND_ERR));
+    w.mr->aux = aux;
+}
+
+/* A receive without SGEs has those of an earlier one in its entry. */
+static void
+test_lies_to_an_empty_receive(void)
+{
+    REQUIRE(begin(0));
+    conf_recv(p.qb, 1, p.b->buf, 8);
+    struct rwqe *rwqe = rq_entry(p.qb->rq, atomic_load(&p.qb->rq->tail));
+    rwqe->n_sge = rwqe->length = 0;
+    tell((struct lie) { CHAN_OP_SEND, WHOLE, 8 });
+    CU_ASSERT(!p.b->buf[0]);
+    end();
+}
+
+/* The first datagram of a lane may come before the sender's GIDs. */
+static void
+test_lies_to_a_group(void)
+{
+    enum { NO_GIDS, ONE_QP, WRONG_GID, VALID };
+    struct chan_deth deth = { .qkey = UD_QKEY, .imm = 7, .dgid = { 0xff } };
+    struct wc wc;
+
+    REQUIRE(conf_pair_open(&p, NULL) && conf_roundtrip(&p));
+    struct qp *qp = ud_qp(p.a, NULL, UD_QKEY);
+    struct lane *lane = qp_lane(p.qa);
+
+    REQUIRE(qp && !mcast_attach(qp, deth.dgid)
+            && !conf_recv(qp, 1, p.a->buf, 99));
+    for (int i = 0; i <= VALID; i++) {
+        struct transport_rx rx = {
+            .hdr.w0 = chan_w0(CHAN_OP_UD, 0, WHOLE,
+                              i == ONE_QP ? qp->qpn : CHAN_QPN_MCAST),
+            .payload = p.a->buf,
+        };
+
+        deth.src = (i == WRONG_GID) << 24;
+        memcpy(rx.ext, &deth, sizeof deth);
+        qp_lock(p.qa);
+        lane->n_peer_gids = i != NO_GIDS;
+        CHECK_ROW(i, ud_receive(lane, &rx, NULL), i != NO_GIDS);
+        qp_unlock_idle(p.qa);
+        CHECK_ROW(i, conf_wait(p.a, &wc, i == VALID ? conf_ms(1000) : 1),
+                  i == VALID);
+    }
+    CU_ASSERT(!wc.imm && !mcast_detach(qp, deth.dgid));
+}
+
 const struct conf_case lie_cases[] = {
+    CASE(test_lies_to_a_group, ON_MEMCPY),
+    CASE(test_lies_in_keys, ON_MEMCPY),
+    CASE(test_lies_to_an_empty_receive, ON_MEMCPY),
     CASE(test_lies_in_acknowledgements, ON_MEMCPY),
     CASE(test_lies_in_datagrams, ON_MEMCPY),
     CASE(test_lies_repeat_a_read, ON_MEMCPY),

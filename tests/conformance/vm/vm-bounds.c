@@ -197,6 +197,10 @@ test_mad_bounds(void)
     CU_ASSERT(!send_mad(&pd, &cq, &valid)
               && vm_host_has_logged(r.vm->host, "dropped the guest's MAD"));
 
+    struct drv_mr fast;
+    CU_ASSERT(!vm_driver_create_fast_mr(&bare, 1, &fast));
+    valid.sge.lkey = fast.lkey;
+    CU_ASSERT_EQUAL(send_mad(&bare, &cq, &valid), WC_LOC_PROT_ERR);
     valid.sge.lkey = 0;
     CU_ASSERT_EQUAL(send_mad(&bare, &cq, &valid), WC_LOC_PROT_ERR);
 }
@@ -256,6 +260,11 @@ test_activation_bounds(void)
         CHECK_ROW(i, rows[i].cause ? is_refused(&query, rows[i].cause)
                      : !vm_driver_command(r.driver, &query, NULL), true);
     }
+
+    const struct vm_device *dev = vm_host_device(r.vm->host);
+    r.driver->shared->driver_version = 99;
+    CU_ASSERT(!restart(r.driver->slots->pages[0])
+              && dev->common_version == dev->version);
     CU_ASSERT(restart(ARENA_HOLE) == EREMOTEIO
               && vm_host_has_logged(r.vm->host, "cannot write there")
               && vm_host_has_logged(r.vm->host, "cannot read there"));
@@ -288,6 +297,11 @@ test_srq_bounds(void)
         usleep(100);
     }
     CU_ASSERT(vm_host_has_logged(r.vm->host, "has 9 SGEs"));
+
+    /* This QP has no ring of receives, whatever it has asked for. */
+    const struct vm_qp *own = vm_table_get(&vm_host_device(r.vm->host)->qps,
+                                           qp.handle);
+    CU_ASSERT(!own->attr.cap.max_recv_sge && !vm_ring_indices(&own->rq));
 }
 
 /* The tables have no free handle, and then the device has no memory. */
@@ -368,6 +382,7 @@ test_mad_receive_bounds(void)
         int status;
     } rows[] = {
         { QPS_RTR, 1, SIZE, WC_SUCCESS },
+        { QPS_RTR, 1, 2 * SIZE, WC_SUCCESS },
         { QPS_RTR, 1, SIZE - 1, WC_LOC_LEN_ERR },
         { QPS_RTR, 2, SIZE, WC_LOC_LEN_ERR },
         { QPS_RTR, 0, 0, NONE },
@@ -460,7 +475,26 @@ test_pd_bounds(void)
     CU_ASSERT(!vm_driver_destroy(r.driver, DRV_DESTROY_SRQ, srqs[1].handle));
 }
 
+/* A refused change leaves the QP's address and its rings alone. */
+static void
+test_modify_bounds(void)
+{
+    const struct drv_qp_attr reset = { .state = QPS_RESET };
+    uint8_t stranger[16] = { 0xfd, 9 };
+
+    REQUIRE(arena_open(&r) && conf_roundtrip(&r.p));
+    const struct vm_qp *qp = vm_table_get(&vm_host_device(r.vm->host)->qps,
+                                          r.qp->handle);
+    const struct abi_qp_attr before = qp->attr;
+
+    CU_ASSERT(vm_driver_modify_qp(r.qp, &reset, QP_STATE | QP_AV));
+    CU_ASSERT(!memcmp(&before.ah, &qp->attr.ah, sizeof before.ah));
+    CU_ASSERT(vm_ring_index(&qp->sq) && conf_roundtrip(&r.p));
+    CU_ASSERT(vm_driver_bind(r.driver, 1, stranger));
+}
+
 const struct conf_case vm_bound_cases[] = {
+    CASE(test_modify_bounds, ON_VM | NOT_RELOADED),
     CASE(test_early_doorbells, ON_VM | NOT_RELOADED),
     CASE(test_ring_bounds, ON_VM | NOT_RELOADED),
     CASE(test_pd_bounds, ON_VM | NOT_RELOADED),

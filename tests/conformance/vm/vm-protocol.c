@@ -162,6 +162,7 @@ test_client_wrong_members(void)
         { VFC_DEVICE_SET_IRQS, 5, { 20, FDS, 0, ALL }, EINVAL },
         { VFC_DEVICE_SET_IRQS, 5, { 20, FDS, MSIX, ALL + 1 }, EINVAL },
         { VFC_DEVICE_SET_IRQS, 5, { 20, FDS, MSIX, ALL, 1 }, EINVAL },
+        { VFC_DEVICE_SET_IRQS, 5, { 20, 0, N_IRQS - 1 }, ENOTSUP },
         { VFC_REGION_READ, 4, { 0, 0, CONFIG, 0 }, EINVAL },
         { VFC_REGION_WRITE, 5, { 0, 0, CONFIG, 4 }, 0 },
         { VFC_REGION_WRITE, 5, { 0, 0, CONFIG, 2 }, EINVAL },
@@ -499,7 +500,35 @@ test_client_too_many_ranges(void)
     free(memory.all);
 }
 
+/* Only the command, three BARs and the flags of MSI-X can be written. */
+static void
+test_client_writes_configuration(void)
+{
+    enum { CONFIG = VFIO_PCI_CONFIG_REGION_INDEX };
+    int n_changed = 0;
+    struct arena r;
+
+    REQUIRE(arena_open(&r));
+    struct vm_client *c = &r.driver->client;
+    for (uint32_t offset = 8; offset < 256; offset += 4) {
+        uint32_t before = 0, after = 0;
+
+        vm_client_read32(c, CONFIG, offset, &before);
+        vm_client_write32(c, CONFIG, offset, ~before);
+        vm_client_read32(c, CONFIG, offset, &after);
+        vm_client_write32(c, CONFIG, offset, before);
+        n_changed += after != before;
+    }
+    CU_ASSERT_EQUAL(n_changed, 4);
+
+    const struct vfc_access wide = { DRV_REG_VERSION, DRV_BAR_REGS, 8 };
+    struct vm_reply reply;
+    CU_ASSERT(!vm_client_call(c, VFC_REGION_READ, &wide, sizeof wide, NULL, 0,
+                              &reply) && !reply.payload[sizeof wide]);
+}
+
 const struct conf_case vm_protocol_cases[] = {
+    CASE(test_client_writes_configuration, ON_VM | NOT_RELOADED),
     CASE(test_client_maps_a_large_rom, ON_VM | NOT_RELOADED),
     CASE(test_client_too_many_ranges, ON_VM | NOT_RELOADED),
     CASE(test_client_wrong_sizes, ON_VM),

@@ -115,6 +115,7 @@ def test_hello():
         assert not is_violation(name, {}), name
         assert is_violation(name, {}, ALL - flag), name
     assert is_violation('transport', dict(op=4), high=1)
+    assert is_violation('roce-denied', {}, pm.ROCE)
     for flags in 0, ALL:
         assert is_violation('roce-tap', dict(fds=PIPE), flags)
     for name in 'traffic', 'lease', 'cm-lookup':
@@ -146,6 +147,11 @@ def test_errors():
             answers(guest, 'resolve', gid=guest.address, peer_qpn=guest.qpn,
                     gid_index=index)
             assert bool(guest.word('resolved', 7)) == (not index)
+        for row in (guest.qpn + 1, port_client.RTR), (guest.qpn, 0):
+            guest.set_qp(0, *row, kind=4)       # Another QP's, and in RESET.
+            answers(guest, 'resolve', gid=guest.address, peer_qpn=guest.qpn)
+            assert not guest.word('resolved', 7)
+        assert not answers(guest, 'disconnect', flags=1)
 
     with Guest('p1', ALL) as guest:
         answers(guest, 'vm-leave', step=99)
@@ -167,6 +173,16 @@ def test_lowered_limits():
             answers(guest, 'vm-leave')
             assert guest.word('vm-leave') == errno.ENOSPC, option
             port_client.set_options('p2', **{option: 1000})
+
+
+def test_leaving():
+    """A VM that has begun to leave makes no new connection."""
+    with Guest('p2', pm.VM | pm.LEAVE) as vm, Guest('p1') as peer:
+        answers(vm, 'cm-listen')
+        answers(vm, 'vm-leave')
+        assert not vm.word('vm-leave')
+        answers(peer, 'cm', own=b'2', own_gid=peer.address, gid=vm.address)
+        assert not answers(vm, 'connect', gid=peer.address, peer_qpn=peer.qpn)
 
 
 def test_others_qps():
@@ -292,6 +308,17 @@ def test_others_channels():
             for _ in range(1000):
                 a.say('marks', channel=channel)
             assert not answers(a, 'broken', channel=channel)
+    with connected() as (a, b, channel):        # More marks than fit.
+        for row in range(1, 131):
+            qpns = a.add_qp(), b.add_qp()
+            a.say('connect', qpn=qpns[0], gid=b.address, peer_qpn=qpns[1])
+            b.say('connect', qpn=qpns[1], gid=a.address, peer_qpn=qpns[0])
+            struct.pack_into('II', a.page, 4096 + 64 * a.rows + 8 * row, 1,
+                             qpns[0])
+        assert 'end' not in a.heard() | b.heard()
+        a.close()
+        wait_for('the end', lambda: 'revoke' in b.heard())
+        assert b.word('marks', 1) == 2
     for wrong in 0, 1:                  # The last mark names another QP.
         with connected() as (a, b, channel):
             struct.pack_into('II', a.page, 4096 + 64 * a.rows, 1,
@@ -333,6 +360,8 @@ def test_claims():
             assert 'revoke' in answers(other, 'connect', gid=b.address,
                                        peer_qpn=b.qpn, channel=claimed)
             assert b'no such channel' in other.last['revoke']
+        assert 'resolved' in answers(a, 'resolve', qpn=a.add_qp(4), gid=NOBODY,
+                                     channel=channel)
         for guest, peer, claimed in ((other, b, channel), (other, a, channel),
                                      (a, third, channel), (a, b, channel + 9),
                                      (a, b, channel)):
@@ -340,6 +369,11 @@ def test_claims():
                 guest, 'resolve', qpn=guest.add_qp(4), gid=peer.address,
                 peer_qpn=5, channel=claimed)) == (
                     (guest, peer, claimed) != (a, b, channel))
+        pin_path('tcp')
+        a.heard()
+        assert 'resolved' in answers(a, 'resolve', qpn=a.add_qp(4),
+                                     gid=b.address, channel=channel)
+    pin_path('memcpy')
 
 
 port_client.Place.rundir = os.environ['PVRDMA_RUNDIR']

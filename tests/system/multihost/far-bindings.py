@@ -14,10 +14,10 @@ import sys
 sys.dont_write_bytecode = True
 import port_messages as pm                              # noqa: E402
 from commands import (                                  # noqa: E402
-    appctl, on, run_tests, scaled, vsctl, wait_for)
+    appctl, on, run_tests, scaled, stopped, vsctl, wait_for)
 from dialogue import (                                  # noqa: E402
     ID, OTHER_ID, UPLINK, Dialogue, add_uplinks, set_up)
-from far import restart                                 # noqa: E402
+from far import pid_of, restart                         # noqa: E402
 from impostor import DATA, H1, QPN                      # noqa: E402
 from port_client import BOUND                           # noqa: E402
 
@@ -51,6 +51,7 @@ def test_claims():
         second, _ = d.open(from_session=OTHER_ID)
         channel, own = d.open()
         claim(d, own, flags=TRAVELS)
+        assert not d.host.last['wish']['travels']
         d.in_vain('await', second, d.qpns)
         d.host_says('wish', 'wish', dict(wish, **channel),
                     channel=(OTHER_ID, others['channel']))
@@ -148,7 +149,9 @@ def test_moves():
         d.host.say('wish', **d.wish(hca=True))
         (tcp, own_tcp), (hca, own_hca) = d.open(), d.open(**UPLINK)
         own = dict(own_hca, qpn=d.guest.qpn, peer_qpn=QPN)
-        assert is_bound(d, hca) and is_moved(d, tcp) and not is_moved(d, hca)
+        assert is_bound(d, hca)
+        d.in_vain('moved', tcp, d.qpns)
+        assert is_moved(d, tcp) and not is_moved(d, hca)
 
         # What happens on the channel that the QP leaves changes nothing.
         for news in FAILED, UNFIT, dict(UNFIT, state=7):
@@ -156,7 +159,8 @@ def test_moves():
             d.host.say('hca-qp', **hca, **d.qpns, **news)
             assert d.effects() <= {'hca-qp', 'guest hca-qp'}
         d.guest.say('connect', **d.peer, **own_tcp)
-        assert d.effects() == {'wish'} and is_moved(d, hca)
+        assert d.effects() == {'wish'} and d.host.last['wish']['hca']
+        assert is_moved(d, hca)
 
         near = d.connect_locally(d.other)
         d.guest.say('hca-qp', **own_hca, **UNFIT, qpn=near['qpn'],
@@ -200,6 +204,24 @@ def test_silence():
         for stream, size in (called, 0), (server.accept()[0], 64):
             stream.settimeout(scaled(20))
             assert len(d.enter_context(stream).makefile('rb').read()) == size
+
+
+def test_last_words():
+    """Of a dead guest's messages, only a travelling QP's counts."""
+    for name, flags, more, is_heard in (
+            ('disconnect', TRAVELS, b'', True), ('disconnect', 0, b'', False),
+            ('disconnect', TRAVELS, b'x', False),
+            ('connect', TRAVELS, b'', False)):
+        with Dialogue(0) as d:
+            d.host.say('wish', **d.wish())
+            assert is_bound(d, d.open()[0])
+            d.host.last.clear()
+            with stopped(pid_of('h1', 'ovs-pvrdmad')):
+                d.guest.say('attrs')            # The answer finds it dead.
+                d.guest.send(pm.message(name, flags, qpn=d.guest.qpn) + more)
+                d.guest.close()
+            wait_for('the end', lambda: 'close' in d.host.heard())
+            assert ('await' in d.host.last) == is_heard, (name, flags, more)
 
 
 def test_refutation():

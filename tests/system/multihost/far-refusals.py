@@ -131,6 +131,12 @@ def test_greetings():
             with contextlib.suppress(ConnectionError):
                 link.makefile('rb').read()      # Until h1 hangs up.
         assert count_malformed() == before, change
+    with socket.create_connection((H1, CONTROL), scaled(20)) as link:
+        link.sendall(json.dumps(dict(method='batch', id=None, params=[
+            'hello', dict(version=2, host='h0'), 'want', {}])).encode())
+        with contextlib.suppress(ConnectionError):
+            link.makefile('rb').read()
+    assert count_malformed() == before
     for at in 0, 11, 15:
         with Dialogue(9) as d:
             d.host_says('wish', 'open', d.wish())
@@ -335,6 +341,12 @@ def test_shares():
             wish_more()
             assert is_opened() == has_room
 
+    with Dialogue(0, port='h1p2') as d:         # A bound QP waits for none.
+        d.host.say('wish', **d.wish())
+        d.open()
+        d.bind('bind')
+        assert is_opened() and is_opened() and not is_opened()
+
     with Dialogue(9, port='h1p2') as d:
         wish = d.wish()
         for n in range(7):
@@ -397,6 +409,8 @@ def test_backlogs():
         fall_behind(d)
         d.host.say('want-lane', **d.channel, lanes=1)
         assert 'open' not in d.host.heard() | d.host.heard()
+        d.host.say('want', **dict(d.ends('wish'), from_session=OTHER_ID))
+        assert d.host.heard() == {'unwanted'}
 
 
 def test_direct():
@@ -420,6 +434,9 @@ def test_direct():
         fall_behind(d)
         d.host.say('open', **d.opening(direct=4, relay=0))
         assert 'guest socket' not in d.effects()
+    with Dialogue(9, pm.SOCKETS, 'h1p2') as d:  # The peer offers a relay.
+        d.host_says('wish', 'open', d.wish())
+        d.accept()
     for version in 4, 5:
         appctl('pvrdma/retry-streams', host='h1')
         with Dialogue(0, pm.SOCKETS, 'h1p2') as d:
@@ -448,6 +465,13 @@ def test_datagrams():
         d.host_says('resolved', 'want', dict(asked, target=ID), qpn=1,
                     peer_qpn=1, peer_gid=GID, session=OTHER_ID)
         d.in_vain('resolved', asked)
+        d.host.last['wish'] = asked
+        d.open(from_session=OTHER_ID)
+        d.other.say('connect', **dict(d.peer, qpn=d.other.qpn))
+        d.effects()
+        d.host_says('open', 'opened', d.opening())
+        d.in_vain('close', d.channel)
+        assert 'resolved' not in d.guest.last
         d.host_says('unwanted', 'guest resolved', d.ends('resolve'),
                     from_session=OTHER_ID, to_session=OTHER_ID)
 
@@ -462,6 +486,11 @@ def test_datagrams():
         d.guest_says('detach', 'members',
                      dict(qpn=d.guest.qpn, mgid=pm.gid_of(GROUP)))
         d.guest_says('resolve', 'mcast', dict(d.peer, gid=pm.gid_of(GROUP)))
+        d.host.say('members', session=asked['session'], mgid='ff0e::2',
+                   members=[d.host.end])
+        d.effects()
+        d.guest.say('resolve', **dict(d.peer, gid=pm.gid_of(GROUP)))
+        assert 'want' not in d.effects()
         d.host_says('members', 'want',
                     dict(session=asked['session'], mgid=GROUP,
                          members=[d.host.end]),
@@ -484,6 +513,8 @@ def test_cm():
         d.host_says('cm-failed', f'guest cm {errno.EIO}',
                     dict(d.host.last['cm'], error=errno.EIO), gid=GID,
                     endpoint=OTHER_ID, peer_gid=d.third.gid, data='00')
+
+        d.in_vain('cm', request, gone=True, port='h0p2', gid='fd00::60')
 
         # The agent notes 2,048 partners, of whose end the guest then hears.
         for n in range(1, 2049):
@@ -509,6 +540,8 @@ def check_goals(d, made):
         d.host_says('hca-qp', 'guest hca-qp',
                     {**d.pair, **made, 'state': 5, 'goal': name})
         assert d.guest.word('hca-qp', 7) == d.own['channel']
+    d.in_vain('hca-qp', d.pair, made, state=5)
+    d.host_says('hca-qp', 'guest hca-qp', dict(d.pair, **made, goal=OTHER_ID))
 
 
 def test_offload():
@@ -547,6 +580,10 @@ def test_offload():
                     d.opening(**UPLINK, from_session=OTHER_ID))
         d.in_vain('hca-qp', d.channel, d.qpns, made)
         d.in_vain('hca-qp', d.channel, d.qpns, made, state=8, error=errno.EIO)
+        d.host.say('open', **dict(d.opening(**UPLINK, from_session='07' * 16),
+                                  lane=1))
+        assert 'guest hca-channel' not in d.effects()
+        d.in_vain('opened', d.channel, UPLINK, lane=0)
     with Dialogue(9, pm.HCA, high=1) as d:
         d.host_says('wish', 'open', d.wish(hca=True))
         d.in_vain('hca-key', d.opened(), op=1, rkey=0, hca_rkey=0, error=0,

@@ -80,6 +80,9 @@ def check_guest(bed):
         nameless.say('cm-listen', own=b'2', service=0x1061001)
         nameless.say('cm', **cm(REQ, own=b'2'))
         assert nameless.heard() >= {'cm-listen', f'cm {errno.ENODEV}'}
+    with pm.Guest('p1') as plain:
+        plain.say('cm-listen', own=b'3', service=0x1061002)
+        assert plain.heard() == {'cm-listen'}
     assert not bed.effects()
 
     for _ in range(1500):       # The helper reads none of them.

@@ -354,6 +354,22 @@ def test_strangers():
         b.give(lambda: server.accept()[0])
         assert a.family() == b.family() == socket.AF_INET
 
+    # A caller hangs up; then a ticket is shown twice.
+    server, dialer = listener(('10.1.0.2', PORTS[7])), socket_of('h1')
+    callers = [socket_of('h1') for _ in range(3)]
+    with played_pair() as (a, b):
+        b.give(lambda: server)
+        a.give(lambda: connected(dialer, server))
+        held = server.accept()[0]
+        ticket = held.recv(32)
+        for caller, data, size in zip(callers, (b'x', ticket, ticket),
+                                      (0, 32, 0)):
+            connected(caller, server).send(data)
+            if data != ticket:
+                caller.shutdown(socket.SHUT_WR)
+            b.give(lambda: server.accept()[0]).close()
+            assert len(caller.recv(32)) == size
+
     server, dialer = listener(('10.1.0.2', PORTS[2])), socket_of('h1')
     with played_pair() as (a, b):
         b.give(lambda: server)

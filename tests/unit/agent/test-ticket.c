@@ -79,6 +79,8 @@ test_ticket_key_file(void)
         CU_ASSERT_EQUAL(host_key_load(path, 1, &b, &created), 0);
         CU_ASSERT_EQUAL(chown(path, 0, -1), 0);
     }
+    CU_ASSERT_EQUAL(truncate(path, 500), 0);
+    CU_ASSERT_EQUAL(host_key_load(path, 0, &b, &created), EINVAL);
     CU_ASSERT_EQUAL(truncate(path, 5), 0);
     CU_ASSERT_EQUAL(host_key_load(path, 0, &b, &created), EINVAL);
     unlink(path);

@@ -132,7 +132,9 @@ test_bridge_limits(void)
     /* The session has not replied yet. */
     bridge_conn_handle_event(&(struct rdma_cm_event) {
         .id = &ids[0]->up, .event = RDMA_CM_EVENT_ESTABLISHED });
-    CU_ASSERT(last_said().kind == CM_MSG_REQ);
+    CM_TABLE_FOR_EACH (conn, &session.table) {
+        CU_ASSERT(conn->state == CM_REQ_SENT);
+    }
     bridge_conn_end_all(&session, NULL);
 }
 

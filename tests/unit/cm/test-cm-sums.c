@@ -195,6 +195,16 @@ test_cm_sums_repeated_dreq(void)
     CU_ASSERT_EQUAL(n_dreqs, 1);
 }
 
+static void
+test_cm_sums_short_message(void)
+{
+    begin();
+    cm_conn_disconnect(&ends[0].conns[0]);
+    wire[(n_sent - 1) % N_SLOTS].msg.size = 1;
+    deliver();
+    CU_ASSERT(ends[1].conns[0].state == CM_ESTABLISHED);
+}
+
 int
 main(void)
 {
@@ -205,6 +215,7 @@ main(void)
         { "old peer", test_cm_sums_old_peer },
         { "repeats", test_cm_sums_repeats },
         { "repeated DREQ", test_cm_sums_repeated_dreq },
+        { "short message", test_cm_sums_short_message },
         CU_TEST_INFO_NULL,
     };
     CU_SuiteInfo suites[] = {

@@ -521,6 +521,29 @@ test_cm_join(void)
     CU_ASSERT_EQUAL(join(route(new_id(IBV_QPT_UD)), "ff0e::1"), EINVAL);
 }
 
+static void
+test_cm_wrong_requests(void)
+{
+    static const uint8_t types[][2] = {
+        { IBV_QPT_RC, IBV_QPT_UC }, { 0, IBV_QPT_RC - 1 },
+        { 0, IBV_QPT_UD + 1 },
+    };
+
+    for (size_t i = 0; i < sizeof types / sizeof *types; i++) {
+        const struct cm_msg req = { .qp_type = types[i][1] };
+        uint32_t listener = send_request(types[i][0], req);
+
+        assert_no_event(channel);
+        CU_ASSERT_EQUAL(last_said().kind, CM_MSG_REJ);
+        destroy_id(channel, listener);
+    }
+
+    /* Private data that reaches the place of the ECE is no ECE. */
+    CU_ASSERT(!request((struct cm_msg) {
+        .qp_type = IBV_QPT_RC, .private_size = CM_MSG_MAX_PRIVATE,
+        .private_data[CM_MSG_ECE_OFS] = 1 }).ece.vendor_id);
+}
+
 void
 test_add_cm_kernel(void)
 {
@@ -538,6 +561,7 @@ test_add_cm_kernel(void)
     CU_ADD_TEST(suite, test_cm_queries);
     CU_ADD_TEST(suite, test_cm_malformed_commands);
     CU_ADD_TEST(suite, test_cm_ece);
+    CU_ADD_TEST(suite, test_cm_wrong_requests);
     CU_ADD_TEST(suite, test_cm_write_event);
     CU_ADD_TEST(suite, test_cm_join);
 }

@@ -578,10 +578,17 @@ test_moves_check_questions(void)
     CU_ASSERT(!forge(CHAN_OP_MOVE_ASK, 60, (struct poke[N_POKES]) {
         SET(msg.target, CHAN_MOVE_GOAL) }) && qp_lane(qp) != &goal);
     CU_ASSERT(qp_move(qp)->state == QP_MOVE_NONE);
+    goal.offload = (void *) &goal;
+    for (int i = 0; i < 2; i++) {
+        forge(CHAN_OP_MOVE_ASK, 61 + i, (struct poke[N_POKES]) {
+            SET(msg.target, i ? CHAN_MOVE_DEVICE : CHAN_MOVE_GOAL),
+            SET(msg.goal, other.id) });
+        CHECK_ROW(i, qp_move(qp)->answer, CHAN_OP_MOVE_DECLINE);
+    }
     qp->goal = NULL;
 
     ends[1].channel->loop = true;
-    CU_ASSERT(!forge(CHAN_OP_MOVE_ASK, 62, none));
+    CU_ASSERT(!forge(CHAN_OP_MOVE_ASK, 63, none));
     ends[1].channel->loop = false;
 
     /* The target has lost its stream. */
@@ -620,7 +627,7 @@ test_moves_check_answers(void)
 static void
 test_moves_check_early_questions(void)
 {
-    enum { STRANGER, TRAVELLER, OLD_STREAM, VALID };
+    enum { STRANGER, TRAVELLER, OLD_STREAM, OTHER_LANE, VALID };
 
     open_bed();
     struct qp *qp = ends[1].flows[0].qp;
@@ -631,6 +638,7 @@ test_moves_check_early_questions(void)
             SET(msg.from, qp->peer_qpn + (i == STRANGER)) });
         CHECK_ROW(i, !qp_move(qp)->early_on, i <= TRAVELLER);
         qp->bound = QP_BOUND;
+        qp_move(qp)->early_on = i == OTHER_LANE ? NULL : qp_move(qp)->early_on;
         qp_move(qp)->early_epoch -= i == OLD_STREAM;
         qp_move_bound(qp, fake_ns);
         CHECK_ROW(i, qp_move(qp)->asked, i == VALID);

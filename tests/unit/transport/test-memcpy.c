@@ -227,6 +227,23 @@ test_memcpy_hostile_consumer(void)
     CU_ASSERT(n_sent > 0);
 }
 
+/* A consumer that says that it is ahead, or stands still, makes no room. */
+static void
+test_memcpy_full_pool(void)
+{
+    for (uint32_t i = 0; i < 3; i++) {
+        uint32_t size = i < 2 ? CHAN_MAX_SEGMENT : 0, n = 0;
+        uint32_t most = size ? CHAN_POOL_GRANULES * 64 / size : CHAN_N_SLOTS;
+
+        CU_ASSERT_FATAL(!tear_down() && !set_up());
+        atomic_store(&shm->dir[0].consumed, i * UINT64_C(0x1000000010000000));
+        while (n <= most && !send_to_1(CHAN_OP_SEND, 3, size, n)) {
+            n++;
+        }
+        CU_ASSERT(n && n <= most);
+    }
+}
+
 static void
 test_memcpy_refuses_wrong_size(void)
 {
@@ -250,4 +267,5 @@ test_add_memcpy(void)
     CU_ADD_TEST(suite, test_memcpy_garbage_in_ring);
     CU_ADD_TEST(suite, test_memcpy_hostile_headers);
     CU_ADD_TEST(suite, test_memcpy_hostile_consumer);
+    CU_ADD_TEST(suite, test_memcpy_full_pool);
 }

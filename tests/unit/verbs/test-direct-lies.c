@@ -185,6 +185,9 @@ test_direct_checks_requests(void)
     CU_ASSERT(!repeats(WR_RDMA_WRITE));
     atomic_store(&map_events_busy, 0);
 
+    wqe->length = 0;
+    CU_ASSERT(!repeats(WR_RDMA_WRITE));
+
     /* The peer has shared nothing yet. */
     publish((struct poke[N_POKES]) {
         SET(gate, direct_gate_name(0, PEER_QPN, 0) | DIRECT_GATE_RIGHTS) });
@@ -253,6 +256,7 @@ test_direct_checks_files(void)
         int seals;
         off_t size;
     } rows[] = {
+        { 1, SLOT, 20, SEAL, 1 },
         { 1, SLOT, 20, SEAL, 1 },
         { 1, SLOT, 0, SEAL, 1 },
         { 1, SLOT, 21, 0, 1 },

@@ -316,6 +316,16 @@ test_nic_wrong_position(void)
     }
 }
 
+/* The NIC keeps only the start of such a frame. */
+static void
+test_nic_jumbo_frame(void)
+{
+    uint8_t frame[4 + 2048] = { 0, 0, 8, 0, [16] = 0x81, 0, 0, 5 };
+
+    feed(frame, sizeof frame, 100);
+    CU_ASSERT(!nic_take_vlan(nic));
+}
+
 int
 main(void)
 {
@@ -334,5 +344,6 @@ main(void)
     CU_ADD_TEST(suite, test_solicit_refuses);
     CU_ADD_TEST(suite, test_solicit_answers);
     CU_ADD_TEST(suite, test_nic_wrong_position);
+    CU_ADD_TEST(suite, test_nic_jumbo_frame);
     return cunit_run();
 }

@@ -89,6 +89,10 @@ test_sockets_qtest(void)
 
         CHECK_ROW(i, qtest_run(&q, &pci), rows[i].error);
     }
+
+    struct qtest q = { socket_with((char[QTEST_LINE_SIZE]) { 0 },
+                                   QTEST_LINE_SIZE) };
+    CU_ASSERT(qtest_run(&q, NULL) == EAGAIN && q.length < QTEST_LINE_SIZE);
 }
 
 static void
@@ -119,6 +123,14 @@ test_sockets_resumption(void)
         vfu_resume(&server, -1, &stream);
         CHECK_ROW(more, vfu_is_between_messages(&server), more > 0);
     }
+    stream.n_bytes = stream.n_done = 8;
+    vfu_resume(&server, -1, &stream);
+    CU_ASSERT(vfu_is_between_messages(&server));
+
+    /* A part of a header is no greeting yet. */
+    stream = (struct vfu_stream) { 1, 8, .input = { [2] = VFU_VERSION } };
+    vfu_resume(&server, -1, &stream);
+    CU_ASSERT(stream.greeted);
 }
 
 static void
@@ -129,6 +141,26 @@ test_sockets_state_size(void)
     CU_ASSERT(!record_add(&w, STATE_PD, 1, STATE_MAX_SIZE)
               && w.error == EFBIG);
     free(w.bytes);
+}
+
+/* The guest has switched the device's memory off, so its BARs may be RAM. */
+static void
+test_sockets_no_table(void)
+{
+    uint8_t config[256] = { [0x13] = 0xfe };
+
+    for (config[4] = 0; config[4] <= 2; config[4] += 2) {
+        char text[4096] = "";
+        int fds[2];
+
+        CU_ASSERT(!socketpair(AF_UNIX, SOCK_STREAM, 0, fds));
+        qtest_restore_pci(&(struct qtest) { fds[0] }, 0, 1, config,
+                          &(struct state_pci) { .config_address = 0 });
+        close(fds[0]);
+        CU_ASSERT(read(fds[1], text, sizeof text - 1) > 0);
+        CHECK_ROW(config[4], !strstr(text, "write "), !config[4]);
+        close(fds[1]);
+    }
 }
 
 int
@@ -142,5 +174,6 @@ main(void)
     CU_ADD_TEST(suite, test_sockets_keeper);
     CU_ADD_TEST(suite, test_sockets_resumption);
     CU_ADD_TEST(suite, test_sockets_state_size);
+    CU_ADD_TEST(suite, test_sockets_no_table);
     return cunit_run();
 }

@@ -2,16 +2,17 @@
  * Copyright (c) 2026 The ovs-pvrdma authors.
  */
 
-/* What a device on path roce neither asks nor answers.  The test plays its
- * core. */
+/* Frames that a device does not send or answer.  The test is its core. */
 
 #include <stdlib.h>
 
 #include "frontend/vm/net/mld.h"
+#include "frontend/vm/net/nic.h"
 #include "frontend/vm/vm-private.h"
 #include "support/cunit-run.h"
 #include "support/poke.h"
 #include "verbs/tap.h"
+#include "wire/solicit.h"
 
 #define OWN { 0xfd, [15] = 1 }
 #define ARRAY { 0xfd, [15] = 2 }
@@ -82,6 +83,22 @@ test_wire_queries(void)
     }
 }
 
+static void
+test_wire_answers(void)
+{
+    const struct solicit question = { .target = OWN, .sender = STRANGER };
+
+    for (size_t i = 0; i < 2; i++) {
+        bind_only(i);
+        dev.nic = nic_create(NULL, -1);
+        neighbours_handle_question(&dev, &question, NEIGHBOURS_STRANGER);
+        CHECK_ROW(i, n_frames, !i);
+        CHECK_ROW(i, dev.roce.neighbours.next_known, 0);
+        nic_destroy(dev.nic);
+    }
+    dev.nic = NULL;
+}
+
 /* The device asks for the MAC of a MAD's sender, if it takes the MAD. */
 static void
 test_wire_mads(void)
@@ -98,6 +115,23 @@ test_wire_mads(void)
     }
 }
 
+/* A lease goes only to the port's own MAC, which is all zeros here. */
+static void
+test_wire_leases(void)
+{
+    uint8_t discover[287] = {
+        [12] = 8, 0, 0x45, 0, 1, 17, [23] = 17, [35] = 68, 0, 67, 0, 253,
+        [42] = 1, 1, 6, [278] = 99, 130, 83, 99, 53, 1, 1,
+    };
+    uint8_t answer[DHCP_ANSWER_SIZE];
+
+    dev.dhcp = (struct vm_dhcp) { .told_mac = true,
+                                  .lease = { .address = 1, .prefix = 24 } };
+    CU_ASSERT(vm_dhcp_serve(&dev, discover, sizeof discover, answer));
+    discover[70] = 2;
+    CU_ASSERT(!vm_dhcp_serve(&dev, discover, sizeof discover, answer));
+}
+
 static void
 test_wire_strangers(void)
 {
@@ -109,6 +143,12 @@ test_wire_strangers(void)
         CU_ASSERT(!vm_roce_tap_ops.admits(&dev, stranger));
     }
     CU_ASSERT(dev.roce.tail - dev.roce.head < 100);
+
+    for (int i = 0; i < 1000; i++) {
+        dev.roce.next_denial_ns = 0;
+        vm_roce_tap_ops.admits(&dev, stranger);
+    }
+    CU_ASSERT(dev.roce.tail - dev.roce.head == 256);    /* MADs have room. */
 
     /* The main loop takes none of these, and the VM has no NIC. */
     for (int i = 0; i < 1000; i++) {
@@ -131,7 +171,9 @@ main(void)
     CU_pSuite suite = CU_add_suite("vm-wire", NULL, NULL);
     CU_ADD_TEST(suite, test_wire_questions);
     CU_ADD_TEST(suite, test_wire_queries);
+    CU_ADD_TEST(suite, test_wire_answers);
     CU_ADD_TEST(suite, test_wire_mads);
+    CU_ADD_TEST(suite, test_wire_leases);
     CU_ADD_TEST(suite, test_wire_strangers);
     return cunit_run();
 }
