@@ -61,7 +61,7 @@ open_link(void)
 {
     struct mr *mr = calloc(1, sizeof *mr + sizeof *mr->extents);
 
-    wqe = calloc(1, sizeof *wqe + sizeof *wqe->sge);
+    wqe = calloc(1, sizeof *wqe + 2 * sizeof *wqe->sge);
     device.counters = (void *) map_guarded(counters_size(0));
     must_hold(mr && wqe);
     *mr = (struct mr) { .pd = &pd, .size = LOCAL_SIZE, .key = LOCAL_KEY,

@@ -13,6 +13,8 @@
 #include "hca/memory/shadow-memory.h"
 #include "hca/qp/shadow-qp.h"
 #include "support/poke.h"
+#include "verbs/mr-fast.h"
+#include "verbs/mr-private.h"
 
 static void
 test_bounds_of_requests(void)
@@ -80,6 +82,14 @@ check_maps(void)
     CU_ASSERT(map_pages(pages, 2) == EOPNOTSUPP);
     get_ram()->file = &g.file;
 
+    /* No area could have that size. */
+    const struct mr dma = { .kind = MR_DMA, .bus = &g.bus };
+    struct shadow_map *map = NULL;
+    get_ram()->size = UINT64_C(3) << 62;
+    CU_ASSERT(shadow_map_create(NULL, &dma, RAM, get_ram()->size, false, &map)
+              == ENOMEM);
+    get_ram()->size = RAM_SIZE;
+
     /* A quarter of the kernel's mappings stays for the process itself. */
     FILE *stream = fopen("/proc/sys/vm/max_map_count", "re");
     char text[24] = "";
@@ -128,6 +138,36 @@ check_views(void)
     CU_ASSERT(use_range((struct sge) { RAM, 8 }, ACCESS_LOCAL_WRITE)
               == EACCES);
     CU_ASSERT(use_range((struct sge) { RAM, RAM_SIZE + 1 }, 0) == EACCES);
+
+    /* That view serves no window, and none is made for writing. */
+    struct shadow_link *link = qp_lane(g.link.qp)->shadow->link;
+    struct shadow_hold hold = { .view = NULL };
+    struct mr pages = { .pd = g.ep->pd, .kind = MR_DMA, .bus = &g.bus,
+                        .iova = RAM, .size = 8 };
+
+    pthread_mutex_lock(&g.ep->device->mutex);
+    CU_ASSERT(shadow_bus_try_hold(link, &pages, SHADOW_USE_WINDOW, &hold));
+    pages.access = ACCESS_LOCAL_WRITE;
+    CU_ASSERT(shadow_bus_hold(link, &pages, SHADOW_USE_LOCAL, &hold)
+              == EFAULT);
+    pthread_mutex_unlock(&g.ep->device->mutex);
+}
+
+static void
+check_keys(void)
+{
+    struct mr_holds holds = { .n = MR_MAX_HOLDS };
+    uint32_t key = fast_key();
+
+    REQUIRE(!reg(&key, CONTIGUOUS));
+    qp_lock(g.link.qp);
+    CU_ASSERT(!mr_fast_enter(g.ep->pd, key, g.iova, 8, 0, &holds));
+
+    /* Only its owner may name an invalid region by another key. */
+    CU_ASSERT(!mr_fast_invalidate(g.link.qp, key, true)
+              && !mr_fast_invalidate(g.link.qp, key ^ 1, false)
+              && mr_fast_invalidate(g.link.qp, key ^ 1, true));
+    qp_unlock_idle(g.link.qp);
 }
 
 static void
@@ -135,6 +175,7 @@ test_bounds_of_ram(void)
 {
     run(check_maps, OFFLOADED_PORT);
     run(check_views, OFFLOADED_PORT);
+    run(check_keys, NATIVE);
 }
 
 const struct conf_case hca_bound_cases[] = {

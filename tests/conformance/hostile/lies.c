@@ -132,6 +132,7 @@ test_lies_in_requests(void)
         { BAD, { CHAN_OP_SEND, WHOLE, 8 }, .is_in_write = true },
         { BAD, { CHAN_OP_SEND, CHAN_LAST, 8 }, .is_in_write = true },
         { BAD, { READ, CHAN_FIRST, 0, 8 } },
+        { BAD, { CHAN_OP_ACK - 1, WHOLE } },
     };
 
     for (size_t i = 0; i < N_OF(rows); i++) {
@@ -327,6 +328,7 @@ test_lies_to_a_uc_qp(void)
 
     for (size_t i = 0; i < N_OF(rows); i++) {
         REQUIRE(begin_as(QP_UC, 0));
+        CHECK_ROW(i, tell(rows[3]).resp.psn, p.qa->sq.psn);
         uint32_t psn = tell((struct lie) { CHAN_OP_WRITE, CHAN_FIRST, 0,
                                            8 }).resp.psn;
         const struct responder after = tell(rows[i]).resp;
@@ -334,7 +336,6 @@ test_lies_to_a_uc_qp(void)
         CHECK_ROW(i, after.psn == psn, i > 0);
         CHECK_ROW(i, after.op || after.refusal || after.nak_sent, false);
         CHECK_ROW(i, p.b->buf[0], i ? 0 : GUARD);
-        CHECK_ROW(i, tell(rows[3]).resp.psn, after.psn);
         end();
     }
 }
@@ -387,6 +388,8 @@ test_lies_repeat_a_read(void)
     CU_ASSERT(tell(atomic).resp.n_replies == 1);
     record->valid = true;       /* One has, but a WRITE does not repeat it. */
     CU_ASSERT(tell(write).resp.n_replies == 1);
+    const struct lie unknown = { CHAN_OP_ACK - 1, WHOLE, .psn = -1 };
+    CU_ASSERT(tell(unknown).resp.n_replies == 1);
     large.psn = -500;
     CU_ASSERT(tell(large).resp.n_replies == 2);
     end();
@@ -399,6 +402,9 @@ test_lies_in_marks(void)
     REQUIRE(begin(0));
     conf_post_rdma(p.b, p.qb, WR_RDMA_WRITE, 8, 0, 0, 1);
     qp_lock(p.qb);
+    qp_lane(p.qb)->ring->tx->marks[p.qa->qpn % CHAN_N_MARKS]
+        = mark_encode(p.qa->qpn + CHAN_N_MARKS, 0, p.qb->sq.psn - 1);
+    marks_read(p.qb);           /* Another QP has had that slot. */
     for (int i = 4; i >= 0; i--) {
         atomic_store(&p.qb->state, i == 4 ? QPS_SQE : QPS_RTS);
         p.qb->type = i == 2 ? QP_UC : QP_RC;
@@ -553,7 +559,25 @@ test_lies_to_a_group(void)
     CU_ASSERT(!wc.imm && !mcast_detach(qp, deth.dgid));
 }
 
+/* The last 8 bytes of a WRITE lie in two pieces of memory. */
+static void
+test_lies_split_a_tail(void)
+{
+    struct mr *mr = NULL;
+
+    REQUIRE(conf_pair_open(&p, NULL));
+    struct mr_extent extents[] = { { p.b->buf, 4 }, { p.b->buf + 20, 4 } };
+    REQUIRE(!mr_reg(p.b->pd, extents, 2, 0, ACCESS_LOCAL_WRITE | RIGHTS, 0,
+                    NULL, &mr));
+    memset(p.a->buf, GUARD, 8);
+    memset(p.b->buf, 0, 24);
+    conf_post_rdma(p.a, p.qa, WR_RDMA_WRITE, 8, 0, mr->key, 1);
+    CU_ASSERT(conf_expect(p.a, 1, WC_SUCCESS) && !mr_dereg(mr));
+    CU_ASSERT(conf_is_byte(p.b->buf + 4, 16, 0) && p.b->buf[23] == GUARD);
+}
+
 const struct conf_case lie_cases[] = {
+    CASE(test_lies_split_a_tail, ON_MEMCPY),
     CASE(test_lies_to_a_group, ON_MEMCPY),
     CASE(test_lies_in_keys, ON_MEMCPY),
     CASE(test_lies_to_an_empty_receive, ON_MEMCPY),

@@ -84,6 +84,7 @@ static const struct row {
     { EINVAL, { PACKETS, PSNS(1, 2), SENT(255) }, 1, 0, 2 },
     { EINVAL, { PACKETS, PSNS(2, 2), SENT(512) }, 1, 0, 2 },
     { 0, { HELD(1) }, 1 },
+    { 0, { { 117, 1, 1 } } },                   /* Drains, and is not held. */
     { EINVAL, { HELD(2) }, 1 },
 
     { EINVAL, { { 153, 1, 1 } } },              /* Has begun a receive. */
@@ -131,6 +132,7 @@ import(struct conf_ep *ep, const struct row *row)
 
     int error = qp_import(qp, bytes, size);
     CU_ASSERT(error || qp_import(qp, bytes, size) == EINVAL);
+    CU_ASSERT(!qp->sq.draining);
     conf_qp_destroy(ep, qp);
     return error;
 }

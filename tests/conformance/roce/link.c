@@ -190,6 +190,10 @@ test_link_checks_datagrams(void)
     REQUIRE(send_datagram(qp->qpn, PEER_QKEY, 4));
     peer.ep_gid[15]--;
     REQUIRE(COUNTER(RX_BAD_ADDRESS) == 2);
+    conf_tap_ops.mad = NULL;
+    REQUIRE(send_datagram(1, 0, 2) && COUNTER(RX_NO_QP) == 2);
+    REQUIRE(send_datagram(0xfffff0, 0, 2) && COUNTER(RX_NO_QP) == 3);
+    conf_tap_ops.mad = take_mad;
     if (peer.v6) {
         uint8_t first = peer.ep_gid[0];
 

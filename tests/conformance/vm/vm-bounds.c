@@ -11,6 +11,7 @@
 #include "frontend/vm/net/gsi-rings.h"
 #include "frontend/vm/vm-private.h"
 #include "support/poke.h"
+#include "verbs/srq.h"
 #include "wire/port-msg-cm.h"
 
 #define SET(MEMBER, VALUE) POKE(drv_command, MEMBER, VALUE)
@@ -457,6 +458,15 @@ test_ring_bounds(void)
                        sizeof(struct abi_indices));
     vm_ring_init(&ring, bus, indices, &page, 4, 32);
     CU_ASSERT(vm_wqe_pull_recv(&ring, 1, &wqe.recv) == RING_BROKEN);
+
+    /* Those of an SRQ are not. */
+    struct drv_srq own;
+    REQUIRE(!vm_driver_create_srq(&r.vm->pd, 4, 1, &own));
+    struct vm_srq *srq = vm_table_get(&vm_host_device(r.vm->host)->srqs,
+                                      own.handle);
+    srq->ring.indices = ARENA_HOLE;
+    CU_ASSERT(!srq->core->source->pull(srq->core, &wqe.recv)
+              && !srq->core->source->count(srq->core));
 }
 
 /* The end of a PD takes only its own objects along. */

@@ -181,7 +181,7 @@ make_objects(struct vm_driver *d)
     struct drv_mr mrs[2];
     struct drv_srq srq;
     struct drv_cq cq;
-    struct drv_qp qp;
+    struct drv_qp idle, qp;
     const struct drv_qp_init init = { DRV_QP_RC, &cq, &cq, NULL, 4, 4 };
     uint8_t gid[16];
 
@@ -192,6 +192,7 @@ make_objects(struct vm_driver *d)
         || vm_driver_create_srq(pds, 4, 1, &srq)
         || vm_driver_create_fast_mr(pds, FAST_PAGES, &mrs[0])
         || vm_driver_create_dma_mr(pds, &mrs[1])
+        || vm_driver_create_qp(pds, &init, &idle)
         || vm_driver_create_qp(pds, &init, &qp)
         || vm_driver_connect(&qp, gid, qp.qpn)) {
         return false;
@@ -309,7 +310,7 @@ test_image_is_checked(void)
         { PART(device.version, 21) }, { PART(device.caps.gid_types, 0) },
         { PART(device.caps.max_qp, 1 << 25) },
         { PART(device.caps.max_cq, 1 << 25) },
-        { PART(device.caps.max_mr, 1 << 25) },
+        { PART(device.caps.max_mr, 1 << 25) }, { PART(device.active, 1) },
     };
     struct device_attr attr;
     struct arena r;
@@ -324,7 +325,10 @@ test_image_is_checked(void)
         memcpy(parts.image.port, attr.port, strlen(attr.port) + 1);
         memset(parts.image.port_gids, VM_NO_GID, VM_N_GIDS);
         poke_all(&parts, changes[i]);
+        parts.device.shared_addr = dev->shared_addr;
+        dev->memory.files[0].sharing = RAM_PRIVATE;
         CHECK_ROW(i, image_fits(dev, &parts), !i);
+        dev->memory.files[0].sharing = RAM_SHARED;
     }
 }
 

@@ -483,6 +483,11 @@ test_client_maps_a_large_rom(void)
     CU_ASSERT(bus_find(bus, addr, false) && !bus_find(bus, addr, true));
     CU_ASSERT(!vm_client_dma_unmap(c, addr, UINT64_MAX)
               && !bus_find(bus, addr, false));
+
+    /* A directory outside the RAM does not lead to a table at address 0. */
+    uint64_t page = 0;
+    vm_client_dma_map(c, fd, 0, 0, PAGE, VFC_DMA_READ);
+    CU_ASSERT(!guest_memory_read_pages(bus, ARENA_HOLE, 1, &page));
     close(dir_fd);
     close(fd);
 }
@@ -525,6 +530,13 @@ test_client_writes_configuration(void)
     struct vm_reply reply;
     CU_ASSERT(!vm_client_call(c, VFC_REGION_READ, &wide, sizeof wide, NULL, 0,
                               &reply) && !reply.payload[sizeof wide]);
+
+    /* An answer is no longer than the client has room for. */
+    const struct vfio_region_info info = { sizeof info, .index = DRV_BAR_UAR };
+    CU_ASSERT(!vm_client_call(c, VFC_DEVICE_GET_REGION_INFO, &info,
+                              sizeof info, NULL, 0, &reply)
+              && reply.header.size == sizeof reply.header + sizeof info);
+    close(reply.fd);
 }
 
 const struct conf_case vm_protocol_cases[] = {

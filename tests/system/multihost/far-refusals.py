@@ -434,9 +434,12 @@ def test_direct():
         fall_behind(d)
         d.host.say('open', **d.opening(direct=4, relay=0))
         assert 'guest socket' not in d.effects()
+    appctl('pvrdma/retry-streams', host='h1')
     with Dialogue(9, pm.SOCKETS, 'h1p2') as d:  # The peer offers a relay.
         d.host_says('wish', 'open', d.wish())
         d.accept()
+        d.bind('bound')
+        assert 'another release' in appctl('pvrdma/show', host='h1')
     for version in 4, 5:
         appctl('pvrdma/retry-streams', host='h1')
         with Dialogue(0, pm.SOCKETS, 'h1p2') as d:

@@ -54,7 +54,8 @@ test_tcp_every_cut(void)
         uint32_t length = lengths[i];
         unsigned int flags = CHAN_FIRST | CHAN_LAST;
         for (size_t cut = 0, size = 0; cut <= size;
-             cut += cut < 200 ? 1 : 997) {
+             cut += cut < 200 || size - cut < 9 ? 1
+                    : size - cut < 1005 ? size - cut - 8 : 997) {
             size = put_message(message, CHAN_OP_WRITE_IMM, flags, length, i);
             cut = cut < size ? cut : size;
             CU_ASSERT(send(peer, message, cut, 0) == (ssize_t) cut);

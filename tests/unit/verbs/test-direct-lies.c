@@ -188,6 +188,20 @@ test_direct_checks_requests(void)
     wqe->length = 0;
     CU_ASSERT(!repeats(WR_RDMA_WRITE));
 
+    /* Nothing is written before all SGEs are checked, and inline data is
+     * never taken for SGEs. */
+    uint8_t *far = the_link.views[DIRECT_FIRST_FILE].base;
+    for (int i = 2; i >= 0; i--) {
+        publish(none);
+        wqe->n_sge = 2;
+        wqe->sge[0] = (struct sge) { 64, SIZE / 2, LOCAL_KEY };
+        wqe->sge[1] = (struct sge) { 64, SIZE / 2, LOCAL_KEY + (i == 2) };
+        wqe->flags = i == 1 ? WR_INLINE : 0;
+        *far = 1;
+        CHECK_ROW(i, executes(WR_RDMA_WRITE), !i);
+        CHECK_ROW(i, *far, i > 0);
+    }
+
     /* The peer has shared nothing yet. */
     publish((struct poke[N_POKES]) {
         SET(gate, direct_gate_name(0, PEER_QPN, 0) | DIRECT_GATE_RIGHTS) });
@@ -287,6 +301,14 @@ test_direct_checks_files(void)
         CHECK_ROW(i, !fcntl(fd, F_ADD_SEALS, F_SEAL_WRITE), i > 0);
         close(fd);
     }
+
+    /* An ordinary file has no seals at all. */
+    char name[] = "direct-lies.XXXXXX";
+    int plain = mkstemp(name);
+    CU_ASSERT(!unlink(name) && !ftruncate(plain, 1));
+    direct_handle(&device, &(struct port_msg_direct) {
+        .channel = 1, .slot = SLOT, .serial = 29 }, plain);
+    CU_ASSERT(!the_link.views[SLOT].serial);
 
     /* A file that cannot be written, and users without a table. */
     for (int is_sealed = 1; is_sealed >= 0; is_sealed--) {

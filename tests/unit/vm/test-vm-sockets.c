@@ -163,6 +163,23 @@ test_sockets_no_table(void)
     }
 }
 
+/* A second client's part of a header is not sent back to it. */
+static void
+test_sockets_second_client(void)
+{
+    struct vfu_header header = { .command = VFU_VERSION };
+
+    for (size_t missing = 0; missing < 2; missing++) {
+        int fds[2];
+
+        CU_ASSERT(!socketpair(AF_UNIX, SOCK_STREAM, 0, fds)
+                  && write(fds[1], &header, sizeof header - missing) > 0);
+        vfu_refuse(fds[0]);
+        CHECK_ROW(missing, read(fds[1], &header, sizeof header) > 0, !missing);
+        close(fds[1]);
+    }
+}
+
 int
 main(void)
 {
@@ -175,5 +192,6 @@ main(void)
     CU_ADD_TEST(suite, test_sockets_resumption);
     CU_ADD_TEST(suite, test_sockets_state_size);
     CU_ADD_TEST(suite, test_sockets_no_table);
+    CU_ADD_TEST(suite, test_sockets_second_client);
     return cunit_run();
 }
