@@ -299,8 +299,9 @@ def arp(operation, mac, sender, target, tag=b""):
 
 for _ in range(int(sys.argv[1])):
     guest.send(arp(1, 1, 1, 99))
-for sender in sys.argv[2:]:
-    guest.send(arp(1, 1, int(sender), 3))
+for sender in map(int, sys.argv[2:]):
+    guest.send(arp(1, 1, sender, 99))           # It takes no room.
+    guest.send(arp(1, 1, sender, 3))
 guest.send(arp(1, 1, 51, 2))
 bridge.send(arp(2, 77, 2, 51))                  # The owner answers.
 bridge.send(arp(1, 1, 52, 3))                   # Not the guest's question.
