@@ -29,7 +29,7 @@ class Host(Agent):
         self.ip, self.gid = f'10.1.0.5{number}', f'fd00::5{number}'
         self.end = dict(switch='dvs0', port=f'h{number}p1', gid=self.gid,
                         session=ID)
-        self.last = {}
+        self.last, self.quiet = {}, []
 
     def heard(self):
         """Returns the methods that h1 has sent since the last call."""
@@ -38,6 +38,11 @@ class Host(Agent):
         for method, params in iter(self.hear, None):
             if params.get('peer_gid') == '::':
                 return methods
+            if params in self.quiet:    # A timer repeats a quiet wish aloud.
+                self.quiet.remove(params)
+                continue
+            if params.pop('quiet', False):
+                self.quiet.append(params)
             methods.add('resolved' if 'target' in params else 'unresolved'
                         if method == 'resolved' else method)
             self.last[method] = params
