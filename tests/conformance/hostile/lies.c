@@ -40,7 +40,8 @@ begin_as(enum qp_type type, uint32_t denied)
     opts.access = (opts.access | ACCESS_REMOTE_ATOMIC) & ~denied;
     opts.timeout = 0;
     opts.rd_atomic = opts.dest_rd_atomic = REPLY_MAX;
-    if (!conf_pair_open_sized(&p, &opts, BUF_SIZE) || !conf_roundtrip(&p)) {
+    if (!conf_pair_open_sized(&p, &opts, BUF_SIZE)
+        || !(type == QP_UC ? conf_uc_reach(p.qa, p.qb) : conf_roundtrip(&p))) {
         return false;
     }
     memset(p.a->buf, GUARD, 64);

@@ -498,8 +498,8 @@ test_client_too_many_ranges(void)
     static struct guest_memory memory;
     const struct vfu_dma_map map = { .addr = PAGE, .size = PAGE };
 
-    memory.all = calloc(GUEST_MEMORY_MAX_RANGES + sizeof *memory.all,
-                        sizeof *memory.all->ranges);
+    memory.all = calloc(1, sizeof *memory.all + GUEST_MEMORY_MAX_RANGES
+                                                * sizeof(struct bus_range));
     memory.all->n_ranges = GUEST_MEMORY_MAX_RANGES;
     CU_ASSERT(guest_memory_map(&memory, NULL, &map, -1, NULL, NULL) == ENOSPC);
     free(memory.all);
