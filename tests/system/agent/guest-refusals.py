@@ -302,6 +302,7 @@ def test_others_channels():
     with connected() as (a, b, channel):
         assert answers(a, 'broken', channel=channel) == {'stream'}
         assert not answers(a, 'broken', channel=channel)
+        assert not answers(a, 'broken', channel=channel, lane=1)
         assert 'end' in answers(a, 'broken', channel=channel, lane=4)
     for order in 1, -1:                 # Streams do not pile up at 'b'.
         with connected(order=order) as (a, b, channel):

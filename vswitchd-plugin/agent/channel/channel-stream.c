@@ -154,7 +154,7 @@ channel_handle_broken(struct session *s, const struct port_msg_hdr *hdr,
     } else if (c->far) {
         c->far->awaits_claims = false;  /* Those come first. */
         far_stream_broken(c, msg->lane, msg->generation);
-    } else {
+    } else if (msg->lane < c->n_lanes) {
         /* After an agent's restart the generation is the endpoint's to
          * know. */
         uint32_t *last = &c->generations[msg->lane];
