@@ -12,6 +12,7 @@ import ctypes
 import errno
 import os
 import re
+import select
 import signal
 import socket
 import subprocess
@@ -164,11 +165,13 @@ def test_bursts():
     os.environ.update(PVRDMA_PEER_SIZE=str(size), PVRDMA_PEER_TIMEOUT="18")
     a, b = peer("h1p1"), peer("h2p1")
     qa, qb = connect(a, b, size)
-    talk(a, qa, b, qb, 1, size)
-    stream = Stream(a, qa, b, qb, size, seconds=1)
-    time.sleep(0.5)
+    talk(b, qb, a, qa, 9, size)         # Bursts begin after 32 MiB one way.
     [own] = [s for s in sockets_of(a.pid) if s.family == socket.AF_INET]
+    os.kill(b.pid, signal.SIGSTOP)
+    stream = Stream(a, qa, b, qb, size, seconds=1)
+    wait_for("a full socket", lambda: not select.select([], [own], [], 0)[1])
     own.shutdown(socket.SHUT_RDWR)
+    os.kill(b.pid, signal.SIGCONT)
     stream.end_exact()
 
 
