@@ -47,11 +47,16 @@ pv_ended() {
     esac
 }
 
+# pv_free_port: prints a TCP port that is free on every address.  The port is
+# below Linux's ephemeral range, so no other test's connection takes it.
 pv_free_port() {
-    "${PYTHON3-python3}" -c 'import socket
-s = socket.socket()
-s.bind(("127.0.0.1", 0))
-print(s.getsockname()[1])'
+    "${PYTHON3-python3}" -c 'import contextlib, random, socket, sys
+for port in random.sample(range(20000, 32768), 100):
+    with contextlib.suppress(OSError), socket.socket() as probe:
+        probe.bind(("", port))
+        print(port)
+        sys.exit()
+sys.exit("no TCP port is free")'
 }
 
 # pv_listening TCP-PORT, or the server's PID ended, which is no use waiting.

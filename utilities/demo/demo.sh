@@ -38,7 +38,7 @@ wait_for() {
 free_port() {
     python3 -c 'import socket
 s = socket.socket()
-s.bind(("127.0.0.1", 0))
+s.bind(("", 0))
 print(s.getsockname()[1])'
 }
 
