@@ -503,6 +503,28 @@ def test_datagrams():
                                                              'session'))))
 
 
+def test_most():
+    """A host leaves half of a table here, and the next host still has room."""
+    def sender(host, n):
+        return dict(host.end, mgid=f'ff0e::1:{n:x}')
+
+    def wish(host, n):
+        return dict(host.end, qpn=n, peer_qpn=1, peer_gid=GID, qp_type=2)
+
+    def is_answered(host, numbers):
+        for n in numbers:
+            host.say(method, **make(host, n))
+        return bool(host.heard())
+
+    for method, make, most in ('mcast', sender, 50000), ('wish', wish, 500000):
+        first = Host(0)
+        for start in range(1, most, 1000):
+            is_answered(first, range(start, min(start + 1000, most)))
+        assert is_answered(first, [most]), method
+        assert not is_answered(first, [most + 1]), method
+        assert is_answered(Host(9), [1]), method
+
+
 def test_cm():
     with Dialogue(0) as d:
         d.guest_says('cm-listen', 'guest cm-listen', dict(service=1))
