@@ -92,9 +92,11 @@ def run_programs(job: Job, commands: dict[str, Sequence[Word]]) -> None:
 
 
 def run_unit(job: Job) -> None:
-    """Scripts are in the source tree, and programs in the build tree."""
+    """Scripts are in the source tree, and programs in the build tree.  The
+    scripts are the same for all builds, so only one build has them."""
     paths = [SOURCE / name if (SOURCE / name).exists() else job.build / name
-             for name in job.ask_make('print-tests') if name != CONFORMANCE]
+             for name in job.ask_make('print-tests') if name != CONFORMANCE
+             and (job.stage.build == 'gcc' or not (SOURCE / name).exists())]
     names = job.table.cases_of(job.stage, [path.name for path in paths])
     run_programs(job, {path.name: [path] for path in paths
                        if path.name in names})
