@@ -4,6 +4,7 @@
 ACLOCAL_AMFLAGS = -I m4
 AM_CFLAGS = -std=gnu11 $(PV_WARNINGS) $(PV_SANITIZE)
 AM_LDFLAGS = $(PV_SANITIZE)
+ARFLAGS = cr
 
 # Code of ours: no Open vSwitch header can be reached from here.
 PV_CPPFLAGS = -I$(builddir) -I$(srcdir)/lib -D_GNU_SOURCE

@@ -55,7 +55,7 @@ LAYER_OBJECTS = $(libpvrdma_base_la_OBJECTS) \
 	$(libpvrdma_memory_la_OBJECTS) $(libpvrdma_la_OBJECTS) \
 	$(libpvrdma_roce_la_OBJECTS) \
 	$(libpvrdma_frontend_la_OBJECTS) $(libpvrdma_vm_la_OBJECTS) \
-	$(libpvrdma_agent_la_OBJECTS) $(vswitchd_plugin_ovs_pvrdmad_OBJECTS) \
+	$(libpvrdma_agent_a_OBJECTS) $(vswitchd_plugin_ovs_pvrdmad_OBJECTS) \
 	$(utilities_pvrdma_ctl_OBJECTS) $(utilities_pvrdma_run_OBJECTS) \
 	$(utilities_pvrdma_vm_OBJECTS)
 CHECK_LOCAL += check-layers

@@ -72,13 +72,14 @@ libpvrdma_settings_la_SOURCES = \
 	vswitchd-plugin/common/value.h
 
 # All of the agent but its main(), for the daemon and for unit tests.
-noinst_LTLIBRARIES += libpvrdma-agent.la
-libpvrdma_agent_la_CPPFLAGS = $(AGENT_CPPFLAGS) -I$(builddir) \
+# No shared library takes it, and libtool would slow its build by a quarter.
+noinst_LIBRARIES = libpvrdma-agent.a
+AGENT_LIBS = libpvrdma-agent.a libpvrdma-idl.la libpvrdma-settings.la
+libpvrdma_agent_a_CPPFLAGS = $(AGENT_CPPFLAGS) -I$(builddir) \
 	-DPVRDMA_AGENT_VERSION='"$(VERSION)"' \
 	-DPVRDMA_PKGLIBEXECDIR='"$(pkglibexecdir)"' \
 	-DPVRDMA_BINDIR='"$(bindir)"' -DPVRDMA_SBINDIR='"$(sbindir)"'
-libpvrdma_agent_la_LIBADD = libpvrdma-idl.la libpvrdma-settings.la
-libpvrdma_agent_la_SOURCES = \
+libpvrdma_agent_a_SOURCES = \
 	lib/wire/port-msg-cm.h \
 	lib/wire/port-msg-hca.c \
 	lib/wire/port-msg-hca.h \
@@ -416,7 +417,7 @@ vswitchd_plugin_ovs_pvrdmad_SOURCES = \
 vswitchd_plugin_ovs_pvrdmad_LDFLAGS = $(AM_LDFLAGS) $(WRAP_SINKS) \
 	$(WRAP_CONNECT) \
 	$(WRAP_WAITS) $(WRAP_AGENT)
-vswitchd_plugin_ovs_pvrdmad_LDADD = libpvrdma-agent.la -lcap-ng -lseccomp \
+vswitchd_plugin_ovs_pvrdmad_LDADD = $(AGENT_LIBS) -lcap-ng -lseccomp \
 	$(OVS_LIBOPENVSWITCH) $(OVS_SSL_LIBS) $(OVS_LIBS_EXTRA)
 
 # Moves bytes for guests that must not hold a socket of the host.

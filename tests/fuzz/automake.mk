@@ -45,7 +45,7 @@ EXTRA_DIST += tests/fuzz/corpus tests/fuzz/finds tests/fuzz/goals \
 FUZZER_LINK = $(AM_LDFLAGS) -fsanitize=fuzzer
 FUZZ_CORE_INCLUDES = $(PV_CPPFLAGS) -I$(srcdir)/tests
 FUZZ_AGENT_INCLUDES = $(AGENT_CPPFLAGS) -I$(srcdir)/tests
-FUZZ_AGENT_LIBS = libpvrdma-agent.la $(OVS_LIBOPENVSWITCH) \
+FUZZ_AGENT_LIBS = $(AGENT_LIBS) $(OVS_LIBOPENVSWITCH) \
 	$(OVS_SSL_LIBS) $(OVS_LIBS_EXTRA)
 
 FUZZ_AGENT_FILES = tests/fuzz/agent-guest.c tests/fuzz/agent.c \

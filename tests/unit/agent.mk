@@ -4,7 +4,7 @@
 # Unit tests of the agent's pure modules; included by
 # vswitchd-plugin/automake.mk.
 if HAVE_CUNIT
-AGENT_UNIT_LIBS = libpvrdma-agent.la $(OVS_LIBOPENVSWITCH) \
+AGENT_UNIT_LIBS = $(AGENT_LIBS) $(OVS_LIBOPENVSWITCH) \
 	$(OVS_SSL_LIBS) $(OVS_LIBS_EXTRA) -lcunit
 check_PROGRAMS += tests/unit/test-agent
 TESTS += tests/unit/test-agent
