@@ -8,7 +8,7 @@ from typing import Callable, Sequence
 
 from . import SOURCE, is_full, sandbox
 from .job import Job, Word, output
-from .table import CI_TIERS, Stage
+from .table import CI_TIERS, REST, Stage
 
 SKIPPED = 77
 CONFORMANCE = 'tests/conformance/test-conformance'
@@ -88,7 +88,11 @@ def run_programs(job: Job, commands: dict[str, Sequence[Word]]) -> None:
     (job.files / 'tests').mkdir(parents=True)
     with concurrent.futures.ThreadPoolExecutor(job.n_processors) as pool:
         job.details = ''.join(pool.map(run_one, commands))
-    job.count('cunit', job.files, *(f'tests/{name}' for name in commands))
+
+    # Without CUnit the stage that takes all other tests would shrink silently.
+    names_its_tests = job.stage.kind == 'unit' and REST not in job.stage.cases
+    job.count('scripts' if names_its_tests else 'cunit', job.files,
+              *(f'tests/{name}' for name in commands))
 
 
 def run_unit(job: Job) -> None:
