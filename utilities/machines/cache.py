@@ -132,6 +132,9 @@ class Apt:
             f'Dir::State::Status={state}/status',
             f'Dir::State::extended_states={state}/extended_states',
             f'Dir::Cache={state}/cache', 'APT::Default-Release=',
+            # Container images set the opposite, and each command then unpacks
+            # and parses the lists again.
+            'Dir::Cache::pkgcache=pkgcache.bin', 'Acquire::GzipIndexes=false',
             'Acquire::Retries=3', 'Acquire::Languages=none',
             'Acquire::Check-Valid-Until=true', 'Acquire::Check-Date=true',
             'Acquire::AllowInsecureRepositories=false',

@@ -43,7 +43,7 @@ PROGRAMS = {
 }
 TOOLS = {'busybox-static': 'busybox', 'cpio': 'cpio', 'kmod': 'depmod',
          'xz-utils': 'xz'}
-DRIVER_TOOLS = {'binutils': 'strip', 'gcc': 'gcc', 'make': 'make'}
+DRIVER_TOOLS = {'binutils': 'ld', 'gcc': 'gcc', 'make': 'make'}
 
 # Emulation translates code anew for each address that it runs at, which with
 # random addresses is for each process; and it is slow at clearing memory.
@@ -168,10 +168,8 @@ def build_driver(root: Path, version: str, scratch: Path) -> Path:
         'include /usr/src', f'include {root}/usr/src'))
     output('make', '-s', f'-j{os.cpu_count() or 1}', '-C', headers,
            f'M={scratch / DRIVER}', 'CONFIG_INFINIBAND_VMWARE_PVRDMA=m',
-           'CONFIG_DEBUG_INFO_BTF_MODULES=', 'modules')
-    module = scratch / DRIVER / 'vmw_pvrdma.ko'
-    output('strip', '--strip-debug', module)
-    return module
+           'CONFIG_DEBUG_INFO_BTF_MODULES=', 'KCFLAGS=-g0', 'modules')
+    return scratch / DRIVER / 'vmw_pvrdma.ko'
 
 
 def install(source: Path, target: Path) -> None:

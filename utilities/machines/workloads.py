@@ -2,6 +2,7 @@
 # Copyright (c) 2026 The ovs-pvrdma authors.
 """Stock programs and kernel users of RDMA, run between guests."""
 import uuid
+from concurrent.futures import ThreadPoolExecutor
 
 from . import Failure, wait_for
 from .guest import Guest
@@ -91,8 +92,10 @@ def write_and_compare(guest: Guest, target: Guest, mib: int,
     written = guest.run(f'head -c {mib << 20} /dev/urandom >/tmp/data; '
                         'md5sum /tmp/data').split()[0]
     guest.run(f'dd if=/tmp/data of={DISK} bs={block} oflag=direct')
-    read = checksum(guest, DISK, mib)
-    held = checksum(target, '/dev/ram0', mib)
+    # A guest's shell runs one command at a time.
+    with ThreadPoolExecutor(1 if guest is target else 2) as pool:
+        read, held = pool.map(checksum, (guest, target), (DISK, '/dev/ram0'),
+                              (mib, mib))
     if not written == read == held:
         raise Failure(f'{DISK} of {guest.name}: wrote {written}, read {read}, '
                       f'and {target.name} holds {held}')
