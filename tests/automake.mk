@@ -371,6 +371,15 @@ test-programs: generated
 print-tests:
 	@echo $(TESTS)
 
+# The cases spend their time in the product and in libstandin.  Without
+# optimization they compile in a third of the time.  Fuzzers run some of these
+# objects for each input, so their build optimizes all but those of fuzz-peer.
+if HAVE_FUZZER
+$(tests_fuzz_fuzz_peer_OBJECTS): CFLAGS += -O0
+else
+tests/conformance/%.o tests/unit/%.o: CFLAGS += -O0
+endif
+
 # For a compiler's warnings: compiles what "make fuzzers" has not, quickly.
 # fuzz-peer has the sources of the conformance programs.
 object_lists = $(filter-out am_tests_conformance_test_conformance%, \

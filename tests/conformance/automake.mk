@@ -159,12 +159,6 @@ tests_conformance_test_conformance_tsan_SOURCES = $(CONFORMANCE_SOURCES) \
 	tests/conformance/harness/one-mapping.c \
 	tests/conformance/harness/socket-order.c
 
-# The cases spend their time in the product and the harness.  Without
-# optimization they compile in a third of the time.
-$(tests_conformance_test_conformance_OBJECTS) \
-$(tests_fuzz_fuzz_peer_OBJECTS) \
-$(tests_conformance_test_conformance_tsan_OBJECTS): CFLAGS += -O0
-
 # Path roce, packet by packet.
 check_PROGRAMS += tests/conformance/test-roce
 TESTS += tests/conformance/test-roce
