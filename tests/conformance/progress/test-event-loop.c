@@ -625,7 +625,7 @@ open_timer(void)
 }
 
 static int
-run_suite(const char *name)
+run_suite(const char *name, bool is_tcp)
 {
     CU_initialize_registry();
 
@@ -638,7 +638,7 @@ run_suite(const char *name)
     CU_ADD_TEST(suite, test_loop_passes_waits_without_a_channel_on);
     CU_ADD_TEST(suite, test_loop_reply_does_not_wait_for_a_handler);
     CU_ADD_TEST(suite, test_loop_of_a_child_leaves_the_lanes_alone);
-    if (is_served && count_segments()) {
+    if (is_served && is_tcp) {
         CU_ADD_TEST(suite, test_loop_gathers_replies);
     }
 
@@ -669,7 +669,7 @@ run_in_child(const char *name, void (*open_ends)(struct hca_end[2]),
         fake_agent_set_max_lanes(hca_ends_get_agent(), 1);
         open_pairs();
         open_timer();
-        status = run_suite(name);
+        status = run_suite(name, open_ends == tcp_ends_open);
         fflush(stdout);
         _exit(status);
     }
