@@ -36,6 +36,13 @@ def collect(job: Job, tests: list[Test], directory: Path) -> None:
     printed, log, times = (directory / name for name
                            in ('output', 'testsuite.log', 'times'))
     job.count('autotest', printed)
+
+    # Autotest leaves a killed test out of its lines and of its summary.
+    listed = re.findall(r'^ *(\d+): ', printed.read_text(errors='replace'),
+                        re.M)
+    for test in tests:
+        if test.number not in listed:
+            job.count('fail', f'{test.title}: left no result')
     with open(job.log, 'ab') as file:
         file.write(printed.read_bytes())
     if log.exists() and SANITIZER.search(log.read_text(errors='replace')):
