@@ -42,7 +42,8 @@ def collect(job: Job, tests: list[Test], directory: Path) -> None:
                         re.M)
     for test in tests:
         if test.number not in listed:
-            job.count('fail', f'{test.title}: left no result')
+            job.count('fail', f'{test.title}: left no result, so it was '
+                      f'killed or never started; see {job.files}')
     with open(job.log, 'ab') as file:
         file.write(printed.read_bytes())
     if log.exists() and SANITIZER.search(log.read_text(errors='replace')):
