@@ -172,13 +172,17 @@ hca_lane_set_asleep(struct transport_lane *t, bool asleep)
 }
 
 /* The QP's retries detect silence.  A poll finds the error on rdma_rxe, where
- * it is not solicited. */
+ * it is not solicited.  While pollers have the lane, no thread sleeps on the
+ * TCP stream, so only this function finds its end. */
 static uint64_t
 hca_lane_silent(struct transport_lane *t, uint64_t now_ns)
 {
     struct hca_lane *hl = hca_lane_cast(t);
 
     (void) now_ns;
+    if (!hl->hung_up) {
+        check_socket(hl);
+    }
     hca_lane_poll(hl);
     return 0;
 }

@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "conformance/harness/traffic.h"
+#include "progress/progress.h"
 #include "rc/requester.h"
 #include "verbs/device-private.h"
 #include "verbs/mw.h"
@@ -243,6 +244,27 @@ test_stream_comes_back(void)
         conf_cleanup();
         opts.timeout = 0;       /* For ever. */
     }
+}
+
+/* A poller alone notices that the stream has ended, also if an adapter carries
+ * the messages.  The case holds the lane, as a busy poller may. */
+static void
+test_stream_ends_under_poller(void)
+{
+    struct conf_pair p;
+    REQUIRE(open_and_use(&p, NULL));
+    struct lane *lane = atomic_load(&p.qa->lane);
+    spin_lock(&lane->lock);
+    fake_agent_cut_streams(conf_agent);
+    CONF_WHILE (conf_ms(1000), !lane_stream_is_over(lane)) {
+        atomic_store(&lane->stream.check_asked, true);
+        lane_progress(lane, NULL);
+    }
+    bool is_over = lane_stream_is_over(lane);
+    lane_unlock(lane);
+    REQUIRE(is_over);
+    REQUIRE(!conf_write(p.qa, 1, p.a->buf, 8, p.b, p.b->buf));
+    REQUIRE(conf_expect(p.a, 1, WC_SUCCESS));
 }
 
 /* Past the retry budget requests fail, at either end, and none that failed
@@ -553,6 +575,7 @@ const struct conf_case stream_cases[] = {
     CASE_NOT_VM(test_stream_long_responses, ON_SOCKETS, VM_HOLDS_LANE),
     CASE(test_stream_odd_responses, ON_SOCKETS | NOT_RELOADED | NOT_MAPPED),
     CASE(test_stream_comes_back, ON_STREAM | NOT_RELOADED),
+    CASE_NOT_VM(test_stream_ends_under_poller, ON_STREAM, VM_HOLDS_LANE),
     CASE(test_stream_does_not_come_back, ON_STREAM | NOT_RELOADED),
     CASE(test_stream_slow_peer, ON_STREAM | NOT_RELOADED),
     CASE_NOT_VM(test_stream_acked_before_sent, ON_SOCKETS, VM_HOLDS_LANE),
