@@ -72,6 +72,16 @@ def list_host_devices() -> list[str]:
         path.name for path in CLASSES.glob('infiniband/*'))
 
 
+def is_guid_taken(mac: str, devices: list[str]) -> bool:
+    """Has one of the machine's 'devices' the GUID that follows from 'mac'?
+    librdmacm tells devices apart by their GUIDs."""
+    octets = bytes.fromhex(mac.replace(':', ''))
+    guid = bytes([octets[0] ^ 2, *octets[1:3], 0xff, 0xfe, *octets[3:]])
+    paths = (CLASSES / OURS[0] / name / 'node_guid' for name in devices)
+    return any(path.exists() and path.read_text().strip() == guid.hex(':', 2)
+               for path in paths)
+
+
 def plan_ports(ports: list[str], env: dict[str, str]) -> dict[str, list[str]]:
     """Returns each port's settings, and puts the addresses into 'env'.  Those
     of further devices are from the range that RFC 2544 reserves for tests."""
@@ -82,11 +92,11 @@ def plan_ports(ports: list[str], env: dict[str, str]) -> dict[str, list[str]]:
     settings = {port: [f'options:ip={address}']
                 for port, address in zip(ports, addresses)}
     if others := list_host_devices():
-        # One of them may have the interface's MAC, and so that GUID.
         print("pvrdma-sandbox: the command also sees this machine's "
               f'{", ".join(others)}; give --hide-host-devices for the same '
               'devices on every machine', file=sys.stderr)
-    elif mac := find_mac(addresses[0]):
+    mac = find_mac(addresses[0])
+    if mac and not is_guid_taken(mac, others):
         settings[ports[0]].append(f'options:mac="{mac}"')
     return settings
 

@@ -35,6 +35,7 @@
 #include "agent/observers.h"
 #include "agent/peer/ipsec.h"
 #include "agent/port/mobility.h"
+#include "agent/port/port-socket.h"
 #include "agent/port/registry.h"
 #include "agent/port/session.h"
 #include "agent/privileges.h"
@@ -95,6 +96,7 @@ usage(void)
     printf("\nOther options:\n"
            "  --unixctl=SOCKET          override default control socket name\n"
            "  --random-qpns             begin QP numbers at a random one\n"
+           "  --public-sockets          let all users open the ports\n"
            "  -h, --help                display this help message\n"
            "  -V, --version             display version information\n");
     exit(EXIT_SUCCESS);
@@ -109,6 +111,7 @@ parse_options(int argc, char *argv[], char **unixctl_pathp)
         OPT_BOOTSTRAP_CA_CERT,
         OPT_UNIXCTL,
         OPT_RANDOM_QPNS,
+        OPT_PUBLIC_SOCKETS,
         VLOG_OPTION_ENUMS,
         DAEMON_OPTION_ENUMS,
         SSL_OPTION_ENUMS,
@@ -118,6 +121,7 @@ parse_options(int argc, char *argv[], char **unixctl_pathp)
         {"version",     no_argument, NULL, 'V'},
         {"unixctl",     required_argument, NULL, OPT_UNIXCTL},
         {"random-qpns", no_argument, NULL, OPT_RANDOM_QPNS},
+        {"public-sockets", no_argument, NULL, OPT_PUBLIC_SOCKETS},
         DAEMON_LONG_OPTIONS,
         VLOG_LONG_OPTIONS,
         STREAM_SSL_LONG_OPTIONS,
@@ -161,6 +165,10 @@ parse_options(int argc, char *argv[], char **unixctl_pathp)
 
         case OPT_RANDOM_QPNS:
             registry_randomize_qpns();
+            break;
+
+        case OPT_PUBLIC_SOCKETS:
+            port_socket_open_to_all();
             break;
 
         VLOG_OPTION_HANDLERS

@@ -36,6 +36,7 @@ VLOG_DEFINE_THIS_MODULE(pvrdma_socket);
 #define POD_DIR "pod"
 
 static char *base_dir;          /* "<rundir>/pvrdma". */
+static bool is_open_to_all;     /* --public-sockets. */
 
 static int
 make_dir(const char *dir, mode_t mode)
@@ -68,6 +69,13 @@ port_socket_init(const char *rundir, char **dirp)
     base_dir = xasprintf("%s/pvrdma", rundir);
     *dirp = base_dir;
     return make_dir(base_dir, 0755);
+}
+
+/* Gives the mode 0666 to each socket that is made from now on. */
+void
+port_socket_open_to_all(void)
+{
+    is_open_to_all = true;
 }
 
 /* Returns the owner of the run directory, as whom Open vSwitch runs. */
@@ -202,7 +210,7 @@ admit_vm_user(const char *path, const char *owner)
     struct stat s;
     char name[32];
 
-    if (owner || !uid || uid == geteuid()) {
+    if (owner || is_open_to_all || !uid || uid == geteuid()) {
         uid = VM_USER_NONE;
     }
     int fd = open(path, O_PATH | O_NOFOLLOW | O_CLOEXEC);
@@ -298,7 +306,8 @@ port_socket_open(const char *port, const char *owner, bool for_pod, int *fdp)
         goto out;
     }
     unlink(new);
-    fd = listen_at(new, for_pod && !owner ? 0666 : SOCKET_MODE);
+    fd = listen_at(new, is_open_to_all || (for_pod && !owner) ? 0666
+                                                              : SOCKET_MODE);
     if (fd < 0) {
         error = xasprintf("%s: %s", path, ovs_strerror(-fd));
         goto out;

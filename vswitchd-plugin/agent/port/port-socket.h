@@ -31,6 +31,7 @@
 struct sset;
 
 int port_socket_init(const char *rundir, char **dirp);
+void port_socket_open_to_all(void);
 uid_t port_socket_get_switch_user(void);
 bool port_socket_reclaim(void);
 char *port_socket_open(const char *port, const char *owner, bool for_pod,
