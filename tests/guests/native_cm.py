@@ -227,6 +227,25 @@ def test_cm_admit(bed):
     want_nothing_left(first)
 
 
+def check_hidden_device(bed, ours, theirs):
+    """As under pvrdma-sandbox --hide-host-devices.  Only the host's device has
+    the address 'ours', and reaches 'theirs'."""
+    first = bed.machines[0]
+    number = next(numbers)
+
+    def hidden(*words):
+        return on_port('env PVRDMA_HOST_DEVICES=no ' + peer(bed, *words),
+                       'm1p5')
+
+    want_in('no port has this address',
+            first.run(hidden('once', theirs, number)))
+    want_in('Cannot assign requested address',
+            first.run('(%s) || true' % hidden('accept', ours, number, 1)))
+    server = listen(first, hidden('accept', '0.0.0.0', number, 1))
+    first.run('! rdma resource show cm_id | grep cm-peer')
+    server.kill()
+
+
 @case('cm-host', "a program keeps the host's device beside its port", 3,
       after='cm')
 def test_cm_host(bed):
@@ -258,6 +277,7 @@ def test_cm_host(bed):
     server.text()
     want_in('Cannot assign requested address', first.run(
         '(%s) || true' % on_port(peer(bed, 'accept', IP, number, 1), 'm1p5')))
+    check_hidden_device(bed, ours, theirs)
     for machine in first, third:
         machine.run('ip addr del 10.3.0.%d/24 dev eth0' % machine.number)
     want_nothing_left(first)
