@@ -20,6 +20,9 @@
  * to them (0700).  The pod mounts the subdirectory 'pod' (0755), which has a
  * second link to the socket.
  *
+ * With --public-sockets every socket has mode 0666, whatever its owner.  Only
+ * the directories above '<rundir>/pvrdma' then keep users out.
+ *
  * Place: agent/port/port.c.  Pure file system work, no knowledge of ports.
  *
  * Life cycle: an ordinary stop leaves everything; endpoints come back by the
