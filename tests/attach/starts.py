@@ -2,9 +2,13 @@
 # Copyright (c) 2026 The ovs-pvrdma authors.
 """The hook, with QEMUs that start paused and have no guest."""
 import concurrent.futures
+import contextlib
 import re
+import shutil
+import sys
 import time
 
+from commands import scaled
 from definitions import ATTACH, DETACH, want_same
 from machines import TIMEOUT_S, wait_for
 from runner import case, want
@@ -61,6 +65,28 @@ def hook(bed):
         want('Deleted port vm' in h1.sh(DETACH + 'vm'), 'the port stays')
 
 
+@contextlib.contextmanager
+def hook_with(bed, timeout_s, delay_s=0):
+    """Gives the hook of h1 that limit, and a pvrdma-vm that starts late.  The
+    hook's program takes pvrdma-vm from its own directory in a build tree."""
+    tree = bed.h1.home / 'slow'
+    bindir = tree / 'utilities'
+    bindir.mkdir(parents=True, exist_ok=True)
+    (tree / 'config.status').touch()
+    (bindir / 'pvrdma-vm').write_text(
+        f'#!{sys.executable}\nimport os, sys, time\ntime.sleep({delay_s})\n'
+        f'os.execv("{bed.bindir}/pvrdma-vm", sys.argv)\n')
+    (bindir / 'pvrdma-vm').chmod(0o755)
+    bed.h1.set_in_hook('program',
+                       shutil.copy(bed.bindir / 'pvrdma-libvirt', bindir))
+    bed.h1.set_in_hook('timeout', timeout_s)
+    try:
+        yield
+    finally:
+        bed.h1.set_in_hook('program', bed.bindir / 'pvrdma-libvirt')
+        bed.h1.set_in_hook('timeout', TIMEOUT_S)
+
+
 @case('failure', "libvirt - a device's failure is that of its VM",
       after='join')
 def failure(bed):
@@ -73,15 +99,18 @@ def failure(bed):
         h1.refuses('virsh start vm', 'does not start', 'is not a socket')
         obstacle.unlink()
 
-        # The limit must pass, but not before the device has said a word.
+        # A slow device gets four times the limit, and no more.
+        with hook_with(bed, scaled(2), delay_s=scaled(2) + 0.5):
+            h1.sh('virsh start --paused vm; virsh destroy vm')
+        with hook_with(bed, 0.25, delay_s=600):
+            h1.refuses('virsh start vm', 'is not ready after 1 s',
+                       'logged nothing')
+
         h1.sh('pvrdma-ctl --wait port-del dvs0 vm')
-        for seconds in 1, 10:
-            h1.set_in_hook('timeout', seconds)
+        with hook_with(bed, scaled(2)):
             status, text = h1.attempt('virsh start vm')
-            if 'waiting for port vm' in text:
-                break
-        h1.set_in_hook('timeout', TIMEOUT_S)
-        want(status and f'is not ready after {seconds} s' in text
+        waited = re.search(r'is not ready after (\d+) s', text)
+        want(status and waited and int(waited[1]) < 4 * scaled(2)
              and 'waiting for port vm' in text and 'vm-attach' in text, text)
         h1.sh(f'pvrdma-ctl --wait port-add dvs0 vm host=h1; {DETACH} vm')
         want(not h1.has_device('vm'), 'the device waits on')

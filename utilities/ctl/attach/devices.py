@@ -16,13 +16,19 @@ import socket
 import subprocess
 import time
 from pathlib import Path
-from typing import Any, Union
+from typing import Any, Callable, Iterator, Union
 
 from . import PORT_NAME, SOCKET_DIR, Error, complain, printable, reason, run
 
 TIMEOUT_S = 30
 STOP_TIMEOUT_S = 30
 DATABASE_TIMEOUT_S = 120        # Counts from the start of the agent.
+
+# A device that lacks its port logs these words.  Any other device that is not
+# ready is taken to be slow, and gets SLOW_FACTOR times the limit.
+WAITING = 'waiting for port '
+SLOW_FACTOR = 4
+SILENCE = 'it has logged nothing; check whether the host is overloaded'
 
 # Not SOCKET_DIR, which the devices may write.
 CLAIMS_DIR = Path('/run/pvrdma-vm-unit')
@@ -47,20 +53,25 @@ class Unit:
 
     def start(self, timeout_s: float) -> Claim:
         since = f'--since=@{time.time():.6f}'
-        try:
-            result = run('systemctl', 'start', self.name, timeout_s=timeout_s)
-            if not result.returncode:
-                return {}
-            problem = 'does not start'
-            fallback = reason(result)
-        except subprocess.TimeoutExpired:
-            problem = f'is not ready after {timeout_s:g} s'
-            fallback = f'see "journalctl -u {self.name}"'
+
+        def read_log() -> str:
+            run('journalctl', '--sync')
+            return run('journalctl', '--quiet', '--output=cat', since,
+                       f'_SYSTEMD_UNIT={self.name}').stdout
+
+        # Each further "systemctl start" joins the job of the first.
+        for problem in waits(timeout_s, read_log):
+            with contextlib.suppress(subprocess.TimeoutExpired):
+                result = run('systemctl', 'start', self.name,
+                             timeout_s=timeout_s)
+                if not result.returncode:
+                    return {}
+                problem, fallback = 'does not start', reason(result)
+                break
+        else:
+            fallback = f'{SILENCE}, and see "journalctl -u {self.name}"'
         self.stop({})
-        run('journalctl', '--sync')
-        log = run('journalctl', '--quiet', '--output=cat', since,
-                  f'_SYSTEMD_UNIT={self.name}').stdout
-        raise Error(f'{problem}: {last_words(log) or fallback}')
+        raise Error(f'{problem}: {last_words(read_log()) or fallback}')
 
     def stop(self, _claim: Claim) -> None:
         """Leaves a unit that the operator has enabled.  The unit is ordered
@@ -99,6 +110,9 @@ class Process:
                 pass
         return True
 
+    def read_log(self) -> str:
+        return self.log.read_text(errors='replace')
+
     def start(self, timeout_s: float) -> Claim:
         with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as ready, \
                 open(self.log, 'wb') as log:
@@ -110,17 +124,18 @@ class Process:
                      'NOTIFY_SOCKET': '@' + ready.getsockname()[1:].decode()})
             claim = {'pid': device.pid, 'born': birth(device.pid)}
             ended = os.pidfd_open(device.pid)
-            events = select.select([ready.fileno(), ended], [], [],
-                                   timeout_s)[0]
+            for problem in waits(timeout_s, self.read_log):
+                if events := select.select([ready.fileno(), ended], [], [],
+                                           timeout_s)[0]:
+                    problem = 'does not start'
+                    break
             os.close(ended)
         if events and ended not in events:
             return claim
         self.stop(claim)
         device.wait()
-        raise Error(('does not start' if events
-                     else f'is not ready after {timeout_s:g} s') + ': '
-                    + (last_words(self.log.read_text(errors='replace'))
-                       or f'exit status {device.returncode}'))
+        fallback = f'exit status {device.returncode}' if events else SILENCE
+        raise Error(f'{problem}: {last_words(self.read_log()) or fallback}')
 
     def stop(self, claim: Claim) -> None:
         with contextlib.suppress(ProcessLookupError, FileNotFoundError), \
@@ -134,6 +149,15 @@ class Process:
                     signal.pidfd_send_signal(pidfd, number)
                     if select.select([pidfd], [], [], STOP_TIMEOUT_S)[0]:
                         break
+
+
+def waits(timeout_s: float, read_log: Callable[[], str]) -> Iterator[str]:
+    """Yields once for each wait of 'timeout_s' that a starting device gets.
+    The value is the problem to report if no wait follows."""
+    for n in range(1, SLOW_FACTOR + 1):
+        yield f'is not ready after {n * timeout_s:g} s'
+        if WAITING in read_log():
+            return
 
 
 def birth(pid: int) -> str:
