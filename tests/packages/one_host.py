@@ -8,6 +8,7 @@ import shutil
 import booted
 from commands import FACTOR
 from debian_host import Host, make_image, make_root
+from machines import Failure
 from machines.lan import Lan
 from runner import SOURCE, case, want
 
@@ -40,12 +41,24 @@ def boot(bed):
                 'grep ^13 /etc/debian_version')
 
 
+@contextlib.contextmanager
+def journal_on_failure(host):
+    """A run shows only the text of a failure, and the host is gone by then."""
+    try:
+        yield
+    except Failure as failure:
+        _, journal = host.attempt('journalctl -o short-monotonic -n 12 '
+                                  '-u pvrdma-vm@vm -u modprobe@ib_uverbs')
+        raise Failure(f'{failure}\n{journal}') from None
+
+
 def libvirt(bed):
     """the system's libvirt starts, saves and restores a VM"""
     host = bed.host
     host.sh('systemctl stop pvrdma-vm@vm1; pvrdma-ctl --may-exist '
             'switch-add dvs0 -- switch-add-host dvs0 h1')
-    with host.domain('vm', machine='q35', kind='kvm'):
+    with journal_on_failure(host), \
+            host.domain('vm', machine='q35', kind='kvm'):
         host.sh('pvrdma-ctl vm-attach dvs0 vm; '
                 'echo OPTIONS=--doorbells=loud >/etc/default/pvrdma-vm-vm')
         host.refuses('virsh start vm', 'does not start', 'loud')
@@ -58,6 +71,7 @@ def libvirt(bed):
                        'journalctl -o cat -u pvrdma-vm@vm')
         for words in 'apparmor', '(enforcing)', 'paused', 'saved the device':
             want(words in info, f'no "{words}" in:\n{info}')
+        want('unset environment' not in info, info)
         want(host.has_device('vm'), 'the port has no device')
         host.sh('grep /pvrdma-doorbells '
                 '/proc/$(pidof qemu-system-x86_64)/maps')
