@@ -11,7 +11,7 @@
 %{!?ovs_version: %global ovs_version 3.1.4}
 
 Name:           ovs-pvrdma
-Version:        0.7.0
+Version:        0.8.0
 Release:        1%{?dist}
 Summary:        Para-virtual RDMA for Open vSwitch
 License:        Apache-2.0
@@ -149,6 +149,9 @@ done
 %{_mandir}/man1/pvrdma-run.1*
 
 %changelog
+* Sun Jan 03 2027 The ovs-pvrdma authors <ovs-pvrdma@example.org> - 0.8.0-1
+- Release 0.8.0; see NEWS.
+
 * Fri Jan 01 2027 The ovs-pvrdma authors <ovs-pvrdma@example.org> - 0.7.0-1
 - Release 0.7.0; see NEWS.
 

@@ -79,6 +79,7 @@ TESTSUITE_HELPERS = \
 	tests/support/fill-database.py \
 	tests/support/network_faults.py \
 	tests/support/pair.sh \
+	tests/support/nvme_array.py \
 	tests/support/played_keeper.py \
 	tests/support/played_qemu.py \
 	tests/support/played_vm.py \
@@ -147,6 +148,8 @@ TESTSUITE_HELPERS = \
 	tests/system/lib/released-vm/0.5.0/states.tar.xz \
 	tests/system/lib/released-vm/0.6.0/keeper.txt \
 	tests/system/lib/released-vm/0.6.0/states.tar.xz \
+	tests/system/lib/released-vm/0.7.0/keeper.txt \
+	tests/system/lib/released-vm/0.7.0/states.tar.xz \
 	tests/system/lib/released-vm/README \
 	tests/system/lib/vm-formats.py \
 	tests/system/lib/vm-print.py \
@@ -295,6 +298,7 @@ GUESTS = \
 EXTRA_DIST += \
 	tests/release/direct.py \
 	tests/release/exchange.py \
+	tests/release/gateway.py \
 	tests/release/keeper-spy \
 	tests/release/make-samples \
 	tests/release/moves.py \

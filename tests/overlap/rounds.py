@@ -183,9 +183,6 @@ class Bed:
 
         self.steps = {f'{one[2]} {step}': threading.Event() for one in round_
                       for step in events.STEPS if one[1] == 'migrate'}
-        if len(round_) > 1 and {'agent', 'outage', 'partition'} & {
-                one[1] for one in round_}:
-            self.excuse('release 0.6.0 takes no overlap', 'po')
         with ThreadPoolExecutor(len(round_)) as pool:
             list(pool.map(lambda one: run(*one), round_))
 

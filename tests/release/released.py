@@ -15,8 +15,10 @@ SECOND = 'c10a58200e663e0cfb4336ea7b3b3c1a37060a1c'
 THIRD = '98ac580ad2843e59fce5ca8a1718cdcd51f866d7'
 FOURTH = '4a5c48cc433cfac30eaf1f0fc5211c7875a27b4e'
 FIFTH = '5c767f92c2e5068974e6d8029e0c99f47a7e61f4'
-LAST = 'a645e48c022a23b1682c352fc3bf35d26969ae32'
-ALL = LAST, FIFTH, FOURTH, THIRD, SECOND, FIRST
+SIXTH = 'a645e48c022a23b1682c352fc3bf35d26969ae32'
+LAST = '197768e79cf389bb113075cb854d43aaa7abbb63'
+ALL = LAST, SIXTH, FIFTH, FOURTH, THIRD, SECOND, FIRST
+WITH_GATEWAY = ALL[:ALL.index(SIXTH)]
 
 # What a host runs; no tests.
 TARGETS = ['libpvrdma-ibverbs.la', 'utilities/pvrdma-cluster',
@@ -38,7 +40,8 @@ make -j"$jobs" "$@"
 
 
 def targets(commit):
-    return TARGETS + ['utilities/pvrdma-vm'] * (commit != FIRST)
+    return (TARGETS + ['utilities/pvrdma-vm'] * (commit != FIRST)
+            + ['vswitchd-plugin/ovs-pvrdma-nvme'] * (commit in WITH_GATEWAY))
 
 
 def make_variable(build, name):

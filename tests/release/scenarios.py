@@ -11,6 +11,7 @@ import os
 from typing import Callable, NamedTuple
 
 import direct
+import gateway
 import moves
 import released
 import stored
@@ -29,6 +30,7 @@ IS_FIRST = OLD.name == released.FIRST[:7]
 IS_BEFORE_0_4 = OLD.name in [commit[:7] for commit in (
     released.FIRST, released.SECOND, released.THIRD)]
 IS_BEFORE_0_5 = IS_BEFORE_0_4 or OLD.name == released.FOURTH[:7]
+HAS_GATEWAY = OLD.name in [commit[:7] for commit in released.WITH_GATEWAY]
 
 COMPANION_MAC = '52:54:00:00:00:01'
 COMPANION_GID = 'fe80::5054:ff:fe00:1'
@@ -497,6 +499,12 @@ OF_DIRECT_STREAMS = [] if IS_BEFORE_0_5 else [
     Scenario('greeting', sandbox(OLD, '--hosts 2 --ports p1'), {
         "its host opens a direct stream to today's": released_agent_dials}),
 ]
+OF_GATEWAYS = [
+    Scenario('gateway', gateway.WITH_FABRIC + sandbox(
+        OLD, '--hosts 2 --bare --network loopback --trust vm-user'), {
+        'its NVMe gateway outlives an upgrade and two moves':
+            gateway.outlives_upgrade}),
+] if HAS_GATEWAY else []
 ALL = {released.FIRST[:7]: OF_ANY,
        released.SECOND[:7]: OF_SECOND}.get(
-           OLD.name, OF_ANY + OF_MIGRATING + OF_DIRECT_STREAMS)
+           OLD.name, OF_ANY + OF_MIGRATING + OF_DIRECT_STREAMS + OF_GATEWAYS)

@@ -10,7 +10,6 @@ import json
 import os
 import re
 import signal
-import subprocess
 import sys
 import time
 from pathlib import Path
@@ -23,6 +22,7 @@ from commands import (  # noqa: E402
 from ctl import refused, warned  # noqa: E402
 from far import ended, pid_of, restart, stop  # noqa: E402
 from machines import fabric  # noqa: E402
+from nvme_array import Array  # noqa: E402
 from played_vm import IO  # noqa: E402
 from trust_table import check_family  # noqa: E402
 
@@ -32,24 +32,6 @@ CONNECT = 'connect to=' + ARRAY
 DISK = Path('array.disk')
 WHOLE_DISK = 'n=4 size=131072'
 CONSUMER_REJECT, BAD_FORMAT, BAD_QUEUE_SIZE, NO_RESOURCES = 28, 2, 4, 6
-
-
-class Array:
-    def __init__(self, there):
-        self.there, self.process = there, None
-
-    def start(self, *disk):
-        self.kill()
-        self.process = subprocess.Popen(
-            [*self.there, 'pvrdma-run', '--port=array',
-             os.environ['PVRDMA_PROGDIR'] + '/nvme-array', '0.0.0.0', *disk],
-            stdout=subprocess.PIPE)
-        assert self.process.stdout.readline() == b'listening\n'
-
-    def kill(self):
-        if self.process:
-            self.process.kill()
-            self.process.wait()
 
 
 class Guest(migration.Traveller):
