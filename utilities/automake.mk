@@ -382,6 +382,7 @@ clusterdir = $(pkgdatadir)/cluster
 dist_cluster_DATA = \
 	utilities/cluster/__init__.py \
 	utilities/cluster/keys.py \
+	utilities/cluster/server_keys.py \
 	utilities/cluster/unit.py
 
 monitoringdir = $(pkgdatadir)/monitoring

@@ -2,8 +2,9 @@
 # Copyright (c) 2026 The ovs-pvrdma authors.
 """The commands of pvrdma-cluster that set a machine up.
 
-keys.py     "keys": an authority, and the hosts' certificates
-unit.py     "enable": the server as a unit of systemd"""
+keys.py         "keys": an authority, and the hosts' certificates
+server_keys.py  "start": whether the cluster had keys
+unit.py         "enable": the server as a unit of systemd"""
 import os
 import subprocess
 import tempfile

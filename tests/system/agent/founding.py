@@ -3,10 +3,12 @@
 """Tests of pvrdma-cluster on loopback addresses; the argument names one."""
 import os
 import re
+import shutil
 import socket
 import sys
 import tempfile
 from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 
 from commands import TIMEOUT, attempt, run_tests
 
@@ -23,7 +25,8 @@ def path(server, name=''):
 def call(server, *words, program='pvrdma-cluster'):
     os.makedirs(path(server), exist_ok=True)
     env = dict(os.environ, OVS_RUNDIR=path(server), OVS_DBDIR=path(server),
-               OVS_LOGDIR=path(server), PVRDMA_DB='')
+               OVS_LOGDIR=path(server), OVS_SYSCONFDIR=path(server),
+               PVRDMA_DB='')
     return attempt(program, *words, env=env)
 
 
@@ -118,10 +121,14 @@ def defaults_files():
         assert not os.path.exists(path(B, 'pvrdma-cluster.db'))
 
 
-def changes():
+def free_port():
     with socket.socket() as probe:
-        probe.bind((A, 0))
-        port = probe.getsockname()[1]
+        probe.bind(('', 0))
+        return probe.getsockname()[1]
+
+
+def changes():
+    port = free_port()
     command = ['start', A, '--port=%d' % port]
     good(call(A, *command))
     ctl(A, 'switch-add', 'kept')
@@ -144,8 +151,81 @@ def changes():
     bad(call(A, *command, *keys('h2')), 'another --private-key')
     bad(call(A, *command, *keys('h1'), keys('h2')[0]), 'its certificate')
     good(call(A, 'stop'))
-    bad(call(A, *command), 'founded with keys')
+    bad(call(A, *command, '--no-keys'), 'founded with keys')
     good(call(A, *command, *keys('h2')))
+
+
+def keys_last():
+    """Each trace of a cluster's keys suffices alone."""
+    def new_machine(files):
+        wipe()
+        shutil.rmtree(path(A))
+        for name, data in files.items():
+            os.makedirs(os.path.dirname(path(A, name)), exist_ok=True)
+            Path(path(A, name)).write_bytes(data)
+
+    def starts_open(*words):
+        good(call(A, *command, *words))
+        assert ctl(A, 'get-connection').endswith(f':{port}\n')
+        return not attempt('ovsdb-client', TIMEOUT, 'list-dbs',
+                           f'tcp:{A}:{port}').returncode
+
+    def save_rows(name):
+        good(call(A, 'cluster-to-standalone', name,
+                  path(A, 'pvrdma-cluster.db'), program='ovsdb-tool'))
+
+    port = free_port()
+    command = ['start', A, f'--port={port}']
+    assert not starts_open(*keys('h1'))
+    ctl(A, 'switch-add', 'kept')
+    exported = call(A, 'export', program='pvrdma-ctl')
+    assert not exported.stderr, exported
+    Path('export').write_text(good(exported))
+    for words in (A, B), (B, A, '--new'):       # A replaced server.
+        bad(call(B, 'start', *words, '--local=' + B, f'--port={port}'),
+            f'{A} has keys')
+    good(call(A, 'stop'))
+    assert not starts_open()
+    save_rows('rows.db')
+
+    database, record = (Path(path(A, 'pvrdma-cluster.' + suffix)).read_bytes()
+                        for suffix in ('db', 'keys'))
+    own = {f'pvrdma/{name}.pem': Path(word.split('=')[1]).read_bytes()
+           for name, word in zip(('key', 'cert', 'ca'), keys('h1'))}
+    unit = f'PVRDMA_CLUSTER="{A} {" ".join(keys("h1"))}"'.encode()
+    for files, words, cause in (
+            ({}, ['--schema=rows.db'], 'rows.db is of a cluster with keys'),
+            ({'pvrdma-cluster.lost': database[:-9]}, [], '.lost is of a'),
+            ({'pvrdma-cluster.db': database}, [], 'founded with keys'),
+            ({'pvrdma-cluster.keys': record[:-9]}, [], 'is damaged'),
+            ({'pvrdma-cluster.keys': record.replace(b'h1', b'h9')}, [],
+             'h9-privkey.pem is missing')):
+        new_machine(files)
+        bad(call(A, *command, *words), cause)
+        assert os.listdir(path(A)) == list(files)
+
+    Path('lab').write_text('PVRDMA_CLUSTER=')
+    for files, words, is_open in (
+            (own, [], False),
+            (own, ['--schema=rows.db', '--defaults=lab'], False),
+            ({**own, 'pvrdma-cluster.db': database}, [], False),
+            ({'pvrdma-cluster.keys': record}, [], False),
+            ({'default/pvrdma-cluster': unit}, [], False),
+            (own, ['--defaults=lab'], True),
+            (own, ['--schema=rows.db', '--no-keys'], True)):
+        new_machine(files)
+        assert starts_open(*words) == is_open, (list(files), words)
+    good(call(A, 'stop'))
+    assert starts_open()
+
+    new_machine({})
+    assert starts_open()
+    bad(call(A, 'apply', 'export', program='pvrdma-ctl'), 'cluster with keys')
+    assert 'kept' in ctl(A, '--no-keys', 'apply', 'export')
+    save_rows('lab.db')
+    new_machine(own)
+    assert not starts_open('--schema=lab.db') and 'kept' in ctl(A, 'show')
+    assert 'ptcp' not in Path(path(A, 'pvrdma-cluster.db')).read_text()
 
 
 if __name__ == '__main__':

@@ -239,6 +239,20 @@ pvctl_global(struct ctl_context *ctx)
     return global ? global : pvrec_global_insert(ctx->txn);
 }
 
+/* Returns true if a target in the table Connection begins with 'prefix'. */
+bool
+pvctl_listens_by(const struct ctl_context *ctx, const char *prefix)
+{
+    const struct pvrec_connection *connection = NULL;
+
+    PVREC_CONNECTION_FOR_EACH (connection, ctx->idl) {
+        if (!strncmp(connection->target, prefix, strlen(prefix))) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* The pvctl_..._of() and ..._on() return rows to look for with
  * PVREC_..._FOR_EACH_EQUAL(); pvrec_..._index_destroy_row() frees them. */
 struct pvrec_port_binding *

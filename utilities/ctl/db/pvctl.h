@@ -109,6 +109,7 @@ struct pvrec_port_gid *pvctl_gids_of(const char *switch_, const char *port);
 struct pvrec_uplink *pvctl_uplinks_of(const char *host);
 
 const struct pvrec_global *pvctl_global(struct ctl_context *);
+bool pvctl_listens_by(const struct ctl_context *, const char *prefix);
 const struct pvrec_switch *pvctl_switch_find(struct ctl_context *,
                                              const char *name);
 bool pvctl_check_switch(struct ctl_context *, const char *name);

@@ -341,10 +341,25 @@ resolve_hosts(struct ctl_context *ctx)
     return !ctx->error;
 }
 
+/* Servers on new machines cannot know that their lost cluster had keys, but
+ * its export does.  Returns false, with ctx->error set, if they lack keys. */
+static bool
+check_keys(struct ctl_context *ctx)
+{
+    if (wanted.needs_keys && pvctl_listens_by(ctx, "ptcp:")
+        && !pvctl_listens_by(ctx, "pssl:")
+        && !shash_find(&ctx->options, "--no-keys")) {
+        ctl_error(ctx, "%s is from a cluster with keys, but anybody on the "
+                  "network may change this database; found the cluster anew "
+                  "with keys (pvrdma-cluster keys), or give --no-keys", file);
+    }
+    return !ctx->error;
+}
+
 static void
 cmd_apply(struct ctl_context *ctx)
 {
-    if (!define_check_schema(ctx) || !resolve_hosts(ctx)) {
+    if (!define_check_schema(ctx) || !check_keys(ctx) || !resolve_hosts(ctx)) {
         return;
     }
     pvctl_global(ctx);          /* Agents know the database by its UUID. */
@@ -382,7 +397,7 @@ apply_text(struct ctl_context *ctx, const char *name, const char *text)
     }
 }
 
-/* The guard asks for the tables. */
+/* The guard asks for the tables of definitions. */
 static void
 pre_apply(struct ctl_context *ctx)
 {
@@ -391,6 +406,7 @@ pre_apply(struct ctl_context *ctx)
                   "pvrdma-ctl apply -)");
         return;
     }
+    pvctl_pre(ctx, &pvrec_table_connection);
     file = ctx->argv[1];
     statements_init(&before);
     ctx->error = load_file(file, &wanted);
@@ -459,6 +475,6 @@ apply_get_switches(void)
 }
 
 const struct ctl_command_syntax apply_commands[] = {
-    { "apply", 1, 1, "FILE", pre_apply, cmd_apply, NULL, "", RW },
+    { "apply", 1, 1, "FILE", pre_apply, cmd_apply, NULL, "--no-keys", RW },
     { NULL, 0, 0, NULL, NULL, NULL, NULL, NULL, RO },
 };

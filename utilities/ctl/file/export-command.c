@@ -18,6 +18,7 @@ static void
 pre_export(struct ctl_context *ctx)
 {
     guard_add_tables(ctx->idl);
+    pvctl_pre(ctx, &pvrec_table_connection);
 }
 
 static void
@@ -31,6 +32,7 @@ cmd_export(struct ctl_context *ctx)
     }
     sset_add_array(&only, ctx->argv + 1, ctx->argc - 1);
     export_read(ctx->idl, ctx->argc > 1 ? &only : NULL, &list);
+    list.needs_keys = pvctl_listens_by(ctx, "pssl:");
     statements_format(&list, &ctx->output);
     if (list.n > STATEMENTS_MAX
         || ctx->output.length > (size_t) STATEMENTS_MAX_MIB << 20) {

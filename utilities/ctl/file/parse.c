@@ -229,6 +229,8 @@ read_line(struct parser *p)
         p->next += strlen(BYTE_ORDER_MARK);
     }
     if (!has_word(p)) {
+        p->list->needs_keys |= !strncmp(p->next, STATEMENTS_NEEDS_KEYS,
+                                        strlen(STATEMENTS_NEEDS_KEYS));
         return NULL;
     }
 

@@ -77,6 +77,7 @@ compare(const struct ovsdb_idl *idl, const char *text)
     size_t i = 0;
 
     export_read(idl, NULL, &list);
+    list.needs_keys = strstr(text, "\n" STATEMENTS_NEEDS_KEYS "\n");
     statements_format(&list, &again);
     statements_uninit(&list);
     for (; text[i] && text[i] == again.string[i]; i++) {

@@ -209,6 +209,9 @@ void
 statements_format(const struct statements *list, struct ds *out)
 {
     ds_put_cstr(out, STATEMENTS_FORMAT " " STATEMENTS_VERSION "\n");
+    if (list->needs_keys) {
+        ds_put_cstr(out, STATEMENTS_NEEDS_KEYS "\n");
+    }
     for (size_t i = 0; i < list->n; i++) {
         if (list->all[i]->kind == STATEMENT_SWITCH) {
             ds_put_char(out, '\n');

@@ -23,6 +23,7 @@
  *
  * Trust: statements_parse() takes any bytes.  Its strings are UTF-8. */
 
+#include <stdbool.h>
 #include <stddef.h>
 
 #include "smap.h"
@@ -32,6 +33,10 @@ struct ds;
 
 #define STATEMENTS_FORMAT "pvrdma-definition"
 #define STATEMENTS_VERSION "1"
+
+/* A line that marks the export of a cluster with keys.  It is a comment to
+ * releases before 0.8.0. */
+#define STATEMENTS_NEEDS_KEYS "#pvrdma-needs-keys"
 
 /* The limits of a file. */
 #define STATEMENTS_MAX_MIB 64
@@ -70,6 +75,7 @@ struct statements {
     struct statement **all;
     size_t n, allocated;        /* Of 'all'. */
     struct sset switches;       /* The names of their switches. */
+    bool needs_keys;            /* The file has STATEMENTS_NEEDS_KEYS. */
 };
 
 void statements_init(struct statements *);
