@@ -188,6 +188,7 @@ TESTSUITE_HELPERS = \
 	tests/system/multihost/lost-hosts.py \
 	tests/system/multihost/networks.py \
 	tests/system/multihost/sources.py \
+	tests/system/multihost/floods.py \
 	tests/system/multihost/hca-relay.py \
 	tests/system/multihost/hca-transport.py \
 	tests/system/multihost/hca_client.py \

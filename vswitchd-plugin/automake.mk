@@ -217,6 +217,8 @@ libpvrdma_agent_a_SOURCES = \
 	vswitchd-plugin/agent/connect/far-move.h \
 	vswitchd-plugin/agent/connect/far-wish.c \
 	vswitchd-plugin/agent/connect/far-wish.h \
+	vswitchd-plugin/agent/connect/floods.c \
+	vswitchd-plugin/agent/connect/floods.h \
 	vswitchd-plugin/agent/connect/hca-relay.c \
 	vswitchd-plugin/agent/connect/hca-relay.h \
 	vswitchd-plugin/agent/connect/marks.c \
@@ -281,6 +283,8 @@ libpvrdma_agent_a_SOURCES = \
 	vswitchd-plugin/agent/peer/tunnel-socket.h \
 	vswitchd-plugin/agent/peer/tunnel.c \
 	vswitchd-plugin/agent/peer/tunnel.h \
+	vswitchd-plugin/agent/port/backlog.c \
+	vswitchd-plugin/agent/port/backlog.h \
 	vswitchd-plugin/agent/port/counters-page.c \
 	vswitchd-plugin/agent/port/counters-page.h \
 	vswitchd-plugin/agent/port/denials.c \

@@ -15,6 +15,7 @@
 #include "agent/cluster/last-view.h"
 #include "agent/config/ovs-view.h"
 #include "agent/connect/connect.h"
+#include "agent/connect/floods.h"
 #include "agent/far.h"
 #include "agent/observers.h"
 #include "agent/peer/peer-dial.h"
@@ -177,6 +178,7 @@ fuzz_agent_run_once(void)
     registry_run();
     events_run();
     session_reap();
+    floods_run();
     connect_run();
 }
 

@@ -13,6 +13,7 @@ tests_unit_test_agent_SOURCES = \
 	tests/unit/agent/test-agent.c \
 	tests/unit/agent/test-agent.h \
 	tests/unit/agent/test-attempt-window.c \
+	tests/unit/agent/test-backlog.c \
 	tests/unit/agent/test-claims.c \
 	tests/unit/agent/test-events.c \
 	tests/unit/agent/test-far-share.c \

@@ -30,6 +30,7 @@
 #include "agent/config/tls-versions.h"
 #include "agent/config/vm-user.h"
 #include "agent/connect/connect.h"
+#include "agent/connect/floods.h"
 #include "agent/far.h"
 #include "agent/gateway/gateways.h"
 #include "agent/observers.h"
@@ -418,6 +419,7 @@ run_once(struct ovs_view *view, struct host_config *hc)
     events_run();
     session_reap();
     mobility_run();
+    floods_run();
     connect_run();
     roce_channel_run();
     companion_run();

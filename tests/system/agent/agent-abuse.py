@@ -414,7 +414,8 @@ def test_unread():
 
 
 def test_unread_notices():
-    """Who is told more and more and does not read is given up at last."""
+    """A peer that changes again and again ends no session that waits for it.
+    """
     a, b, c = Endpoint(Place.port1), Endpoint(Place.port2), Endpoint("p3")
     qpn, row, _ = b.qp()
     gid = b.gid()
@@ -422,16 +423,11 @@ def test_unread_notices():
     for i in range(count):      # All are answered whenever that QP changes.
         a.wish(first + i, gid, qpn)
         a.answer()
-    before = shown(Place.port1)["violations"]
-    for n in range(100):
+    for n in range(24):
         b.set_qp(row, qpn, ERR if n % 2 == 0 else RTR)
         set_options("p3", max_qp=100 + n)
-        if not shown(Place.port1)["sessions"]:
-            break
-    # 4096 are kept beside what the socket takes: 17 times 256.
-    assert 16 <= n < 30, n
-    assert shown(Place.port1)["violations"] == before + 1
-    assert b.call(ATTRS)[0] == c.call(ATTRS)[0] == ATTRS
+    assert a.call(ATTRS)[0] == b.call(ATTRS)[0] == c.call(ATTRS)[0] == ATTRS
+    assert len(a.notices) == 24 * count
     set_options("p3", max_qp=None)
 
 

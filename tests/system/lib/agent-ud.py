@@ -275,8 +275,8 @@ def test_uninvited():
 
 
 def test_unread():
-    """Whoever never reads is given up before the agent has no descriptors left
-    that it could send others."""
+    """Sessions that never read get no more channels, long before the agent
+    runs out of descriptors."""
     with open(Place.rundir + "/ovs-pvrdmad.pid") as f:
         agent = "/proc/%s/fd" % f.read().strip()
     silent = [Endpoint(Place.port2) for _ in range(16)]
@@ -291,11 +291,11 @@ def test_unread():
         for _ in qpns:
             skip_to(a, RESOLVED)
         a.close()
-        if shown(Place.port2)["violations"]:
-            break
-    assert len(os.listdir(agent)) < before + 1100
-    assert 0 < shown(Place.port2)["violations"] < 3
-    assert good.call(ATTRS)[0] == ATTRS
+    assert before + 1000 < len(os.listdir(agent)) < before + 1100
+    assert not shown(Place.port2)["violations"]
+    a = Endpoint(Place.port2)
+    resolve(a, ud_qp(a)[0], gid, ud_qp(good)[0])
+    assert any(skip_to(a, RESOLVED)[28:32])
 
 
 def test_stopped():

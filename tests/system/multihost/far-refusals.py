@@ -625,20 +625,23 @@ def test_offload():
 
 
 def test_floods():
-    """What a guest says through its host costs the peer at most the channel,
-    and never its session."""
-    add_uplinks()
-    for method in 'hca-key', 'hca-qp':
-        with Dialogue(0, pm.HCA, high=1) as d:
-            d.host.say('wish', **d.wish(hca=True))
-            d.host_says('open', 'guest hca-channel', d.opening(**UPLINK))
-            d.bind('bind')
-            params = dict(d.pair, state=1, hca_qpn=9, psn=0, error=0, to=0)
-            if method == 'hca-key':
-                params.update(op=10, rkey=1, hca_rkey=0, number=0)
-            d.flood(method, params)
-            assert d.effects() & {'guest end', 'guest revoke'} == {
-                'guest revoke'}, method
+    """What only a host can repeat ends no session, and does not pile up.
+    floods.py has what its guests can repeat."""
+    def check(method, params):
+        d.flood(method, params)
+        d.guest.gid()
+        assert 4096 < len(d.guest.notices) < 5000, method
+        d.effects()
+
+    with Dialogue(0) as d:
+        d.wish()
+        check('answer', dict(switch='dvs0', port='h1p1', qpn=d.guest.qpn,
+                             answer=2, guest_reason='', reason=''))
+        assert b'floods it' in d.guest.last['answer']
+        d.wish()
+        d.guest_says('cm', 'cm', dict(own_gid=d.guest.address,
+                                      gid=d.peer['gid']))
+        check('cm-failed', dict(d.host.last['cm'], error=errno.EIO))
 
 
 def test_transport():
@@ -684,7 +687,7 @@ def test_transport():
                     dict(attempt, **END), attempt=attempt['attempt'] + 1,
                     lane=1, mtu=1000)
         d.flood('transport-opened', dict(attempt, **END))
-        assert 'guest end' not in d.effects()
+        assert d.effects() & {'guest end', 'guest revoke'} == {'guest revoke'}
 
 
 set_up()

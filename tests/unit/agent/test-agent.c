@@ -14,6 +14,7 @@ main(void)
 {
     CU_SuiteInfo suites[] = {
         { "attempt-window", NULL, NULL, NULL, NULL, attempt_window_tests },
+        { "backlog", NULL, NULL, NULL, NULL, backlog_tests },
         { "claims", NULL, NULL, NULL, NULL, claims_tests },
         { "events", NULL, NULL, NULL, NULL, events_tests },
         { "far-share", NULL, NULL, NULL, NULL, far_share_tests },

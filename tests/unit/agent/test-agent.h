@@ -10,6 +10,7 @@
 #include <CUnit/CUnit.h>
 
 extern CU_TestInfo attempt_window_tests[];
+extern CU_TestInfo backlog_tests[];
 extern CU_TestInfo claims_tests[];
 extern CU_TestInfo events_tests[];
 extern CU_TestInfo far_share_tests[];

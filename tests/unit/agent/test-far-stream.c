@@ -106,9 +106,10 @@ channel_send_lane(struct channel *c OVS_UNUSED, int side OVS_UNUSED,
 }
 
 void
-session_send(struct session *s OVS_UNUSED, const void *msg OVS_UNUSED,
-             size_t size OVS_UNUSED, const int fds[] OVS_UNUSED,
-             size_t n_fds OVS_UNUSED)
+session_send_for(struct session *s OVS_UNUSED,
+                 struct backlog_cause cause OVS_UNUSED,
+                 const void *msg OVS_UNUSED, size_t size OVS_UNUSED,
+                 const int fds[] OVS_UNUSED, size_t n_fds OVS_UNUSED)
 {
 }
 

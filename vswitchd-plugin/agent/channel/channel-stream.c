@@ -75,7 +75,7 @@ renew_stream(struct channel *c, unsigned int lane)
                                    .generation = ++c->generations[lane] };
     port_msg_init(&msg.hdr, PORT_MSG_STREAM, sizeof msg, 0);
     for (int side = 0; side < 2; side++) {
-        session_send(c->ends[side].session, &msg, sizeof msg, &fds[side], 1);
+        channel_tell(c, side, &msg.hdr, &fds[side], 1);
         close(fds[side]);
     }
 }

@@ -194,6 +194,16 @@ channel_check_limits(const struct port *port, uint64_t shm_size)
     return check_shm(port, shm_size);
 }
 
+/* The same for a new channel between 's' and 'peer_gid'. */
+char *
+channel_check_peer(const struct session *s, const uint8_t peer_gid[16],
+                   uint64_t shm_size)
+{
+    return session_has_room(s, peer_gid)
+           ? channel_check_limits(s->port, shm_size)
+           : xstrdup(CHANNEL_FLOODED);
+}
+
 /* Returns what a guest is told of 'problem', a sentence of this module about a
  * channel that could not be made: the limit, but not the name of a port. */
 const char *
@@ -208,6 +218,7 @@ channel_problem_for_guest(const char *problem)
            : strstr(problem, "the host cannot make")
            ? PORT_REASON_NO_ROOM "; raise the descriptor or memory limit of "
              "ovs-pvrdmad (LimitNOFILE=)"
+           : !strcmp(problem, CHANNEL_FLOODED) ? CHANNEL_FLOODED
            : CHANNEL_NO_ROOM;
 }
 
@@ -344,7 +355,7 @@ channel_send(struct channel *c, int side, const int fds[], size_t n_fds)
               sizeof msg.peer_port);
     channel_make_ticket(c, side, &msg.ticket);
     c->ends[side].n_lanes = c->n_lanes;
-    session_send(c->ends[side].session, &msg, sizeof msg, fds, n_fds);
+    channel_tell(c, side, &msg.hdr, fds, n_fds);
 }
 
 /* Tells end 'side' of 'c' of a lane, with the number, size and generation that
@@ -361,7 +372,7 @@ channel_send_lane(struct channel *c, int side,
     c->n_lanes = MAX(c->n_lanes, msg.lane + 1);
     c->ends[side].n_lanes = c->n_lanes;
     channel_make_ticket(c, side, &msg.ticket);
-    session_send(c->ends[side].session, &msg, sizeof msg, &fd, 1);
+    channel_tell(c, side, &msg.hdr, &fd, 1);
 }
 
 /* Makes the memory and the doorbell.  Returns 0 or a positive errno. */
@@ -402,7 +413,7 @@ channel_get(struct session *const sessions[2], const uint8_t *const gids[2],
         return NULL;
     }
     for (int i = 0; i < 2; i++) {
-        char *problem = channel_check_limits(sessions[i]->port, shm_size);
+        char *problem = channel_check_peer(sessions[i], gids[!i], shm_size);
         if (problem) {
             return problem;
         }
@@ -484,6 +495,8 @@ give_lane(struct channel *c,
 
     if (c->far) {
         return far_stream_want(c, c->n_lanes);
+    } else if (!session_has_room(peer, c->ends[!other].gid)) {
+        return xstrdup(CHANNEL_FLOODED);
     } else if (ovs_list_is_empty(&c->wishes) && !c->ends[other].wanted
                && !channel_may_cost(s, peer)) {
         return xasprintf("%s, which did not ask, has no room for what others "
@@ -636,7 +649,7 @@ channel_revoke(struct channel *c, const char *guest_reason,
     channel_observer->revoked(c, guest_reason, reason, peer_gone);
     for (int side = 0; side < (c->loop ? 1 : 2); side++) {
         if (c->ends[side].session) {
-            session_send(c->ends[side].session, &msg, sizeof msg, NULL, 0);
+            channel_tell(c, side, &msg.hdr, NULL, 0);
         }
     }
     channel_destroy(c);
@@ -731,7 +744,7 @@ channel_send_peer_gids(const struct channel *c)
             memcpy(msg.gids[i], peer->id.gids[i], 16);
         }
         identity_sort_gids(&msg);
-        session_send(c->ends[side].session, &msg, sizeof msg, NULL, 0);
+        channel_tell(c, side, &msg.hdr, NULL, 0);
     }
     direct_tell_channel(c);
 }

@@ -89,6 +89,25 @@ channel_get_path(const struct channel *c)
     return c->by_hca ? PORT_PATH_HCA : c->path;
 }
 
+/* Returns what packets about 'c' for its end 'side' are charged to. */
+static inline struct backlog_cause
+channel_get_cause(const struct channel *c, int side)
+{
+    struct backlog_cause cause = backlog_cause_of(c->ends[!side].gid);
+
+    cause.channel = c->id;
+    return cause;
+}
+
+/* Sends 'msg', which is about 'c', to its end 'side'. */
+static inline void
+channel_tell(const struct channel *c, int side, const struct port_msg_hdr *msg,
+             const int fds[], size_t n_fds)
+{
+    session_send_for(c->ends[side].session, channel_get_cause(c, side), msg,
+                     msg->size, fds, n_fds);
+}
+
 char *channel_get(struct session *const sessions[2],
                   const uint8_t *const gids[2], enum port_path,
                   struct channel **);
@@ -155,6 +174,11 @@ uint64_t channel_get_seqno(void);
 void channel_note_change(void);
 #define CHANNEL_FOR_EACH_SAFE(CHANNEL)                                  \
     HMAP_FOR_EACH_SAFE (CHANNEL, id_node, channel_get_all())
+
+/* Why a channel ends or is refused whose peer has queued too much. */
+#define CHANNEL_FLOODED \
+    "a program is stopped, or a peer floods it; resume it or end that peer, " \
+    "and reconnect"
 
 /* What a guest is told where the limit is not known. */
 #define CHANNEL_NO_ROOM \

@@ -12,8 +12,8 @@
 #include "agent/port/port.h"
 #include "wire/direct.h"
 
-/* An endpoint for which this many packets wait gets no more files, so that its
- * peer cannot use up the agent's descriptors.  Those regions take the ring. */
+/* While this many packets of a channel wait, it passes no more files.  Those
+ * regions take the ring. */
 #define MAX_QUEUED (SESSION_MAX_BEHIND * 4)
 
 bool
@@ -43,13 +43,13 @@ direct_is_allowed(const struct channel *c)
            && !direct_find_limited(a->port, b->port);
 }
 
-static void
-send_group(struct session *s, uint32_t channel, bool allowed)
+static struct port_msg_direct
+make_group(uint32_t channel, bool allowed)
 {
     struct port_msg_direct msg = { .channel = channel, .serial = allowed };
 
     port_msg_init(&msg.hdr, PORT_MSG_DIRECT_GROUP, sizeof msg, 0);
-    session_send(s, &msg, sizeof msg, NULL, 0);
+    return msg;
 }
 
 /* Tells 's' whether its port is in a group. */
@@ -57,7 +57,10 @@ void
 direct_tell_session(struct session *s)
 {
     if (s->direct) {
-        send_group(s, 0, s->port->options.direct_group != NULL);
+        struct port_msg_direct msg
+            = make_group(0, s->port->options.direct_group != NULL);
+
+        session_send(s, &msg, sizeof msg, NULL, 0);
     }
 }
 
@@ -65,12 +68,14 @@ direct_tell_session(struct session *s)
 void
 direct_tell_channel(const struct channel *c)
 {
+    struct port_msg_direct msg = make_group(c->id, direct_is_allowed(c));
+
     for (int side = 0; side < (c->loop ? 1 : 2); side++) {
         struct session *s = c->ends[side].session;
 
         /* An endpoint may have a link of an earlier group or agent. */
         if (s->direct && c->path == PORT_PATH_MEMCPY) {
-            send_group(s, c->id, direct_is_allowed(c));
+            channel_tell(c, side, &msg.hdr, NULL, 0);
         }
     }
 }
@@ -94,11 +99,12 @@ direct_handle(struct session *s, const struct port_msg_hdr *hdr, int fds[])
     }
     /* The channel or the group may have ended just now. */
     if (c && channel_has_session(c, s) && direct_is_allowed(c)) {
-        struct session *to = c->ends[!channel_side(c, s)].session;
+        int to = !channel_side(c, s);
 
-        if (to->n_queued < MAX_QUEUED) {
+        if (session_takes(c->ends[to].session, channel_get_cause(c, to),
+                          MAX_QUEUED)) {
             port_msg_init(&msg.hdr, hdr->type, sizeof msg, 0);
-            session_send(to, &msg, sizeof msg, fds, shares);
+            channel_tell(c, to, &msg.hdr, fds, shares);
         }
     }
 }

@@ -213,7 +213,7 @@ static char *
 far_channel_open(struct session *s, const uint8_t gid[16],
                  const struct far_end *end, enum port_path path)
 {
-    char *problem = channel_check_limits(s->port, 0);
+    char *problem = channel_check_peer(s, end->gid, 0);
     struct uuid uuid;
 
     if (problem) {
@@ -283,7 +283,7 @@ tell_gids(struct channel *c)
     far->n_gids = msg.n_gids;
     memcpy(far->gids, msg.gids, sizeof far->gids);
     port_msg_init(&msg.hdr, PORT_MSG_PEER_GIDS, sizeof msg, 0);
-    session_send(far_own_session(c), &msg, sizeof msg, NULL, 0);
+    channel_tell(c, far_own_side(c), &msg.hdr, NULL, 0);
 }
 
 /* After our restart only the database knows at which port the far end of 'c'
@@ -340,7 +340,7 @@ far_channel_tell_of_host(struct channel *c)
     if (c->far->patience_ms != msg.patience_ms) {
         c->far->patience_ms = msg.patience_ms;
         port_msg_init(&msg.hdr, PORT_MSG_HOST_LOST, sizeof msg, 0);
-        session_send(far_own_session(c), &msg, sizeof msg, NULL, 0);
+        channel_tell(c, far_own_side(c), &msg.hdr, NULL, 0);
     }
 }
 
@@ -653,7 +653,7 @@ accept_channel(const char *host, const struct json *params,
     if (*reasonp) {
         return NULL;
     }
-    char *problem = channel_check_limits(e.session->port, 0);
+    char *problem = channel_check_peer(e.session, e.far.gid, 0);
     if (problem) {
         VLOG_INFO_RL(&rl, "%s", problem);
         free(problem);
@@ -711,8 +711,11 @@ far_channel_handle_want(const char *host, const struct json *params)
 static bool
 may_grow(const struct channel *c)
 {
-    return (c->ends[far_own_side(c)].wanted || !ovs_list_is_empty(&c->wishes)
-            || channel_can_take(far_own_session(c)));
+    int side = far_own_side(c);
+
+    return session_has_room(far_own_session(c), c->ends[!side].gid)
+           && (c->ends[side].wanted || !ovs_list_is_empty(&c->wishes)
+               || channel_can_take(far_own_session(c)));
 }
 
 /* May our end of 'c' have a stream for 'lane' now? */

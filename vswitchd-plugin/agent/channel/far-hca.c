@@ -158,7 +158,7 @@ far_hca_hand_over(struct channel *c)
     channel_make_ticket(c, side, &msg.ticket);
     stream_machine_set_socket(&c->far->streams[0].machine, STREAM_ADAPTER,
                               time_msec());
-    session_send(s, &msg, sizeof msg, NULL, 0);
+    channel_tell(c, side, &msg.hdr, NULL, 0);
 }
 
 /* Returns why 'c', of path hca, cannot go on, or NULL.  That a link is down is
@@ -262,7 +262,7 @@ far_hca_send_again(const struct channel *c)
     }
     port_msg_init(&msg.hdr, PORT_MSG_HCA_AGAIN, sizeof msg, 0);
     msg.hdr.flags = c->hca->qos;
-    session_send(far_own_session(c), &msg, sizeof msg, NULL, 0);
+    channel_tell(c, far_own_side(c), &msg.hdr, NULL, 0);
 }
 
 /* The control connection to 'host' is up again. */

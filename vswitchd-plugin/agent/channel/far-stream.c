@@ -477,7 +477,7 @@ hand_over(struct channel *c, unsigned int lane, int fd, uint32_t generation,
                                        .generation = generation };
         port_msg_init(&msg.hdr, PORT_MSG_STREAM, sizeof msg, 0);
         msg.hdr.flags = far_stream_get_flags(c, lane);
-        session_send(far_own_session(c), &msg, sizeof msg, &guest_fd, 1);
+        channel_tell(c, far_own_side(c), &msg.hdr, &guest_fd, 1);
         far_transport_note_stream(c, lane);
     }
     if (guest_fd != fd) {
@@ -730,7 +730,7 @@ ask_for_patience(struct channel *c, unsigned int lane, long long int now)
 
         port_msg_init(&msg.hdr, PORT_MSG_HOST_LOST, sizeof msg, 0);
         msg.hdr.flags = PORT_HOST_BUSY;
-        session_send(session, &msg, sizeof msg, NULL, 0);
+        channel_tell(c, far_own_side(c), &msg.hdr, NULL, 0);
     }
 }
 

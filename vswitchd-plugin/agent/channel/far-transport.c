@@ -101,7 +101,7 @@ tell_endpoint(const struct channel *c, unsigned int lane,
     msg->lane = lane;
     msg->attempt = lane_of(c, lane)->attempt;
     msg->mtu = lane_of(c, lane)->mtu;
-    session_send(far_own_session(c), msg, sizeof *msg, NULL, 0);
+    channel_tell(c, far_own_side(c), &msg->hdr, NULL, 0);
 }
 
 static struct json *
@@ -378,8 +378,7 @@ far_transport_handle_opened(struct channel *c, const struct json *params)
 {
     struct port_msg_transport msg = { .op = PORT_TRANSPORT_CONNECT };
 
-    if (c->far->driver && parse_made(params, &msg) && is_current(c, &msg)
-        && !session_is_flooded(far_own_session(c))) {
+    if (c->far->driver && parse_made(params, &msg) && is_current(c, &msg)) {
         struct far_transport_lane *l = lane_of(c, msg.lane);
 
         l->mtu = MIN(l->mtu, msg.mtu);

@@ -295,7 +295,7 @@ send_gone(struct cm_end *end, const uint8_t own_gid[16],
     memcpy(out.own_gid, own_gid, sizeof out.own_gid);
     memcpy(out.peer_gid, peer_gid, sizeof out.peer_gid);
     port_cm_set_native(out.peer);
-    session_send(end->session, &out, sizeof out, NULL, 0);
+    cm_tell(end, &out);
 }
 
 /* Ends the connections between 'end' and 'peer_gid' on both sides. */
@@ -446,7 +446,7 @@ reject_both(struct cm_end *end, const struct port_msg_cm *cm)
     rej.to = msg.from;
     memcpy(out.data, &rej, sizeof rej);
     port_msg_init(&out.hdr, PORT_MSG_CM, sizeof out, 0);
-    session_send(end->session, &out, sizeof out, NULL, 0);
+    cm_tell(end, &out);
 }
 
 /* Passes 'cm' of 'end' to a native endpoint, for which 'd' was decided.

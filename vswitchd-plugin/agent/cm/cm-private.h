@@ -53,6 +53,7 @@ void cm_remove_service(struct service *);
 void cm_answer_listen(struct service *, int error);
 void cm_remove_partner(struct cm_end *, struct partner *);
 uint32_t cm_hash_attempt(const struct port_msg_cm *);
+void cm_tell(const struct cm_end *, const struct port_msg_cm *);
 int cm_deliver(const struct port *, const struct port_msg_cm *);
 
 #endif /* agent/cm/cm-private.h */

@@ -52,8 +52,8 @@ static struct vlog_rate_limit rl = VLOG_RATE_LIMIT_INIT(5, 20);
 /* Partners of a session that are told of its end; others find out. */
 #define MAX_PARTNERS 2048
 
-/* Packets that wait for a session to read them; with more it gets no
- * connection messages, so that others cannot make it lose its session. */
+/* Messages of one peer that may wait for a session.  The peer has to repeat
+ * further ones. */
 #define MAX_UNREAD 1024
 
 /* In place of a host: a request waits for its gateway to start. */
@@ -338,6 +338,14 @@ cm_remove_partner(struct cm_end *end, struct partner *p)
 
 /* Delivering. */
 
+/* Sends 'msg' to 'end', at the cost of the peer that it names. */
+void
+cm_tell(const struct cm_end *end, const struct port_msg_cm *msg)
+{
+    session_send_for(end->session, backlog_cause_of(msg->peer_gid), msg,
+                     sizeof *msg, NULL, 0);
+}
+
 /* 'msg', from another port, is for 'port'.  Returns 0; ECONNREFUSED if nobody
  * takes it; ENOBUFS if now is not the time. */
 int
@@ -363,7 +371,9 @@ cm_deliver(const struct port *port, const struct port_msg_cm *msg)
         return vm_session_is_awaited(port) ? ENOBUFS : ECONNREFUSED;
     } else if (gone && !find_partner(end, msg->own, msg->own_gid)) {
         return 0;                       /* It never heard of that. */
-    } else if (!gone && end->session->n_queued >= MAX_UNREAD) {
+    } else if (!gone
+               && !session_takes(end->session, backlog_cause_of(msg->own_gid),
+                                 MAX_UNREAD)) {
         return ENOBUFS;
     }
     memcpy(out.own_gid, msg->peer_gid, sizeof out.own_gid);
@@ -378,7 +388,7 @@ cm_deliver(const struct port *port, const struct port_msg_cm *msg)
     } else {
         note_partner(end, out.peer, out.own_gid, out.peer_gid);
     }
-    session_send(end->session, &out, sizeof out, NULL, 0);
+    cm_tell(end, &out);
     return 0;
 }
 
@@ -470,7 +480,7 @@ give_back(struct cm_end *end, const struct port_msg_cm *msg, int error)
         && !path_view_has_port(registry_get_view(), msg->peer_gid)) {
         out.hdr.flags = PORT_CM_NO_PORT;
     }
-    session_send(end->session, &out, sizeof out, NULL, 0);
+    cm_tell(end, &out);
 }
 
 /* Tells 'end' to send the request 'msg' to its gateway.  Returns as route().
@@ -496,7 +506,7 @@ redirect(struct cm_end *end, const struct port_msg_cm *msg, const char **hostp)
     out.error = EREMCHG;
     out.service = TCP_PORT_SPACE << 16 | GATEWAY_PORT;
     memcpy(out.peer, gid, sizeof out.peer);
-    session_send(end->session, &out, sizeof out, NULL, 0);
+    cm_tell(end, &out);
     return 0;
 }
 
@@ -740,7 +750,9 @@ cm_handle_failed(const char *host, const struct json *params)
 
         if (!memcmp(end->id, msg.own, sizeof end->id)
             && has_gid(port, msg.own_gid)
-            && is_way(host, port, msg.peer_gid)) {
+            && is_way(host, port, msg.peer_gid)
+            && session_takes(end->session, backlog_cause_of(msg.peer_gid),
+                             SESSION_MAX_QUEUE)) {
             give_back(end, &msg, error);
         }
     }

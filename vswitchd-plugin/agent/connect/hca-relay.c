@@ -206,23 +206,6 @@ hca_relay_handle_key(struct session *s, const struct port_msg_hdr *hdr,
     }
 }
 
-/* Sends the other end's 'msg' to our end of 'c'.  None may be lost, so a flood
- * revokes 'c' before it would end the session.  Returns false then. */
-static bool
-deliver(struct channel *c, const struct port_msg_hdr *msg)
-{
-    static const char reason[] = "a program is stopped, or a peer floods it; "
-                                 "resume it or end that peer, and reconnect";
-    struct session *s = far_own_session(c);
-
-    if (session_is_flooded(s)) {
-        channel_revoke(c, reason, reason, false);
-        return false;
-    }
-    session_send(s, msg, msg->size, NULL, 0);
-    return true;
-}
-
 void
 hca_relay_take_qp(struct channel *c, const struct json *params)
 {
@@ -254,9 +237,7 @@ hca_relay_take_qp(struct channel *c, const struct json *params)
         note_unfit(w, c, msg.error);
         return;
     }
-    if (!deliver(c, &msg.hdr)) {
-        return;
-    }
+    channel_tell(c, far_own_side(c), &msg.hdr, NULL, 0);
     w->peer_hca_qpn = takes_requests(msg.state) ? msg.hca_qpn : 0;
     note_left(w, c, msg.state, msg.goal);
     if (msg.state == PORT_HCA_QP_FAILED && w->channel == c) {
@@ -283,7 +264,7 @@ hca_relay_take_key(struct channel *c, const struct json *params)
                      c->far->host);
         return;
     }
-    deliver(c, &msg.hdr);
+    channel_tell(c, far_own_side(c), &msg.hdr, NULL, 0);
 }
 
 /* The other host has given 'c' up. */

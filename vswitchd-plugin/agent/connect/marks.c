@@ -19,8 +19,8 @@
 #include "wire/counters.h"
 #include "wire/marks.h"
 
-/* An endpoint for which this many packets wait gets no marks, so that its peer
- * cannot fill its queue.  The marks of a whole session take half as many. */
+/* While this many packets of a channel wait, it passes no more marks.  The
+ * marks of a whole session take half as many. */
 #define MAX_QUEUED (2 * COUNTERS_MAX_ROWS / PORT_MSG_MAX_MARKS)
 
 /* Converts the marks in 'msg' between host and network order. */
@@ -36,15 +36,17 @@ swap_marks(struct port_msg_marks *msg)
     }
 }
 
-/* Sends 'msg' to the endpoint 'to' of 'c', which may be NULL. */
+/* Sends 'msg' to the end 'side' of 'c', if an endpoint is there. */
 static void
-deliver(const struct channel *c, struct session *to,
-        struct port_msg_marks *msg)
+deliver(const struct channel *c, int side, struct port_msg_marks *msg)
 {
-    if (to && to->marks && to->n_queued < MAX_QUEUED) {
+    const struct session *to = c->ends[side].session;
+
+    if (to && to->marks
+        && session_takes(to, channel_get_cause(c, side), MAX_QUEUED)) {
         port_msg_init(&msg->hdr, PORT_MSG_MARKS, sizeof *msg, 0);
         msg->channel = c->id;
-        session_send(to, msg, sizeof *msg, NULL, 0);
+        channel_tell(c, side, &msg->hdr, NULL, 0);
     }
 }
 
@@ -55,7 +57,7 @@ forward(const struct channel *c, const struct session *from,
         struct port_msg_marks *msg)
 {
     if (!c->far) {
-        deliver(c, c->ends[!channel_side(c, from)].session, msg);
+        deliver(c, !channel_side(c, from), msg);
         return;
     }
 
@@ -114,7 +116,7 @@ marks_handle_far(struct channel *c, const struct json *params)
         && far_get_bytes(params, "marks", (uint8_t *) msg.marks,
                          msg.n_marks * sizeof *msg.marks)) {
         swap_marks(&msg);
-        deliver(c, far_own_session(c), &msg);
+        deliver(c, far_own_side(c), &msg);
     }
 }
 

@@ -46,7 +46,7 @@
 VLOG_DEFINE_THIS_MODULE(pvrdma_vm_leave);
 
 /* Bindings that one question ends.  Each queues a packet for both endpoints,
- * and an endpoint with SESSION_MAX_QUEUE of those is given up. */
+ * which can read them between two questions. */
 #define BATCH 128
 
 /* Refusals that a good move meets for a moment are logged after this time.  A

@@ -114,6 +114,15 @@ wish_note_denial(const struct wish *w, const char *reason)
 /* Messages to the endpoint. */
 
 static void
+tell(const struct wish *w, const struct port_msg_hdr *msg)
+{
+    struct backlog_cause cause = backlog_cause_of(w->peer_gid);
+
+    cause.qpn = w->qpn;
+    session_send_for(w->session, cause, msg, msg->size, NULL, 0);
+}
+
+static void
 answer(struct wish *w, enum port_answer code, uint16_t flags, bool asked,
        const char *guest_reason, const char *reason)
 {
@@ -147,7 +156,7 @@ answer(struct wish *w, enum port_answer code, uint16_t flags, bool asked,
     w->rest.is_told = w->rest.since && w->can_rest;
     msg.hdr.flags = flags | (w->rest.is_told ? PORT_ANSWER_REST : 0);
     text_copy(msg.reason, guest_reason, sizeof msg.reason);
-    session_send(w->session, &msg, sizeof msg, NULL, 0);
+    tell(w, &msg.hdr);
 }
 
 /* Tells the endpoint of 'w' whether the wish rests, unless it knows. */
@@ -161,7 +170,7 @@ wish_tell_rest(struct wish *w)
         w->rest.is_told = !w->rest.is_told;
         port_msg_init(&msg.hdr, PORT_MSG_ANSWER, sizeof msg, 0);
         msg.hdr.flags = w->rest.is_told ? PORT_ANSWER_REST : 0;
-        session_send(w->session, &msg, sizeof msg, NULL, 0);
+        tell(w, &msg.hdr);
     }
 }
 
@@ -225,7 +234,7 @@ wish_call_back(struct wish *w)
     port_msg_init(&msg.hdr, PORT_MSG_ANSWER, sizeof msg, 0);
     msg.hdr.flags = PORT_ANSWER_AGAIN;
     text_copy(msg.reason, "the peer has connected again", sizeof msg.reason);
-    session_send(w->session, &msg, sizeof msg, NULL, 0);
+    tell(w, &msg.hdr);
 }
 
 /* Tells the endpoint of 'w', which is bound, so. */
@@ -245,7 +254,7 @@ wish_send_bound(const struct wish *w)
     port_msg_init(&msg.hdr, PORT_MSG_BOUND, sizeof msg, 0);
     msg.hdr.flags = (w->from ? PORT_BOUND_MOVE : 0)
                     | w->binding << PORT_BOUND_BINDING_SHIFT;
-    session_send(w->session, &msg, sizeof msg, NULL, 0);
+    tell(w, &msg.hdr);
 }
 
 static void
@@ -255,7 +264,7 @@ send_revoke(const struct wish *w, uint32_t channel, const char *reason)
 
     port_msg_init(&msg.hdr, PORT_MSG_REVOKE, sizeof msg, 0);
     text_copy(msg.reason, reason, sizeof msg.reason);
-    session_send(w->session, &msg, sizeof msg, NULL, 0);
+    tell(w, &msg.hdr);
 }
 
 /* Tells the endpoint of 'w' that its QP's binding to 'channel' is over. */
@@ -363,7 +372,7 @@ wish_send_hold(const struct wish *w)
 
     port_msg_init(&msg.hdr, PORT_MSG_BOUND, sizeof msg, 0);
     msg.hdr.flags = w->binding << PORT_BOUND_BINDING_SHIFT;
-    session_send(w->session, &msg, sizeof msg, NULL, 0);
+    tell(w, &msg.hdr);
 }
 
 /* The peer of 'w', which is bound or claimed, goes on in another session: 'w'

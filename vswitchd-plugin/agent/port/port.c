@@ -76,6 +76,7 @@ port_create(const char *name, uint32_t first_qpn)
     ovs_list_init(&port->sessions);
     sset_init(&port->policy.allowed_peers);
     lease_space_init(&port->qps, first_qpn);
+    backlog_init(&port->backlog);
     return port;
 }
 
@@ -118,6 +119,7 @@ port_destroy(struct port *port, bool remove_socket)
         port_memory_save(port->name, &(struct port_memory) { 0 });
     }
     lease_space_uninit(&port->qps);
+    backlog_uninit(&port->backlog);
     port_options_uninit(&port->options);
     policy_uninit(&port->policy);
     mobility_uninit(&port->mobility);

@@ -25,6 +25,7 @@
 #include "agent/config/ovs-view.h"
 #include "agent/config/policy.h"
 #include "agent/path/path.h"
+#include "agent/port/backlog.h"
 #include "agent/port/lease.h"
 #include "agent/port/mobility.h"
 #include "agent/port/pins.h"
@@ -116,7 +117,8 @@ struct port {
     long long int vm_due;       /* One has left, and its successor is awaited
                                  * until then; or 0. */
     bool for_vm;                /* It has, or last had, a trusted VM. */
-    size_t queued_bytes, queued_fds;    /* Waiting for them to read. */
+    size_t queued_bytes, queued_fds;    /* Of their own packets that wait. */
+    struct backlog backlog;     /* The packets that peers have caused. */
     struct lease_space qps;
     uint32_t n_cqs, n_mrs;      /* Quota leased. */
     uint32_t n_channels;

@@ -35,6 +35,7 @@ VLOG_DEFINE_THIS_MODULE(pvrdma_session);
 /* A packet that waits for room in the socket. */
 struct session_packet {
     struct ovs_list node;
+    struct backlog_account *account;    /* NULL for the session's own. */
     size_t size;
     size_t n_fds;
     int fds[PORT_MSG_MAX_FDS];  /* Ours. */
@@ -53,6 +54,9 @@ static struct hmap all_sessions = HMAP_INITIALIZER(&all_sessions);
 static struct ovs_list dead_sessions
     = OVS_LIST_INITIALIZER(&dead_sessions);
 static uint32_t last_id;
+
+/* Contains the overdrawn "struct backlog_account"s. */
+static struct ovs_list floods = OVS_LIST_INITIALIZER(&floods);
 
 static void update_events(struct session *);
 static void socket_ready(struct event_source *, uint32_t events);
@@ -114,8 +118,14 @@ drop_packet(struct session *s)
         close(packet->fds[i]);
     }
     s->n_queued--;
-    s->port->queued_bytes -= sizeof *packet + packet->size;
-    s->port->queued_fds -= packet->n_fds;
+    if (packet->account) {
+        backlog_refund(&s->port->backlog, packet->account,
+                       sizeof *packet + packet->size, packet->n_fds);
+    } else {
+        s->n_own--;
+        s->port->queued_bytes -= sizeof *packet + packet->size;
+        s->port->queued_fds -= packet->n_fds;
+    }
     free(packet);
 }
 
@@ -447,7 +457,20 @@ flush_queue(struct session *s)
     update_events(s);
 }
 
-/* Ends the session of 'port' for which most packets wait. */
+/* Precedes a verdict on a limit: sessions may have read meanwhile. */
+static void
+flush_port(struct port *port)
+{
+    struct session *s;
+
+    LIST_FOR_EACH (s, node, &port->sessions) {
+        if (s->n_queued) {
+            flush_queue(s);
+        }
+    }
+}
+
+/* Ends the session of 'port' for which most of its own packets wait. */
 static void
 end_most_silent(struct port *port)
 {
@@ -455,12 +478,12 @@ end_most_silent(struct port *port)
     struct session *s;
 
     LIST_FOR_EACH (s, node, &port->sessions) {
-        if (!most || s->n_queued > most->n_queued) {
+        if (!most || s->n_own > most->n_own) {
             most = s;
         }
     }
     session_violation(most, "%"PRIuSIZE" messages wait, more than for others "
-                      "of its port, which is at its limit", most->n_queued);
+                      "of its port, which is at its limit", most->n_own);
     drop_queue(most);
 }
 
@@ -471,54 +494,37 @@ is_full(const struct port *port, size_t n_fds)
            || port->queued_fds + n_fds > SESSION_MAX_QUEUED_FDS;
 }
 
-/* Lets 'n_fds' more wait for sessions of 'port'.  Some may have read, and we
- * have not looked. */
-static void
-make_room(struct port *port, size_t n_fds)
-{
-    struct session *s;
-
-    if (is_full(port, n_fds)) {
-        LIST_FOR_EACH (s, node, &port->sessions) {
-            flush_queue(s);
-        }
-    }
-    while (is_full(port, n_fds)) {
-        end_most_silent(port);
-    }
-}
-
 static size_t
 get_queue_limit(const struct session *s)
 {
     return SESSION_MAX_QUEUE + SESSION_QUEUE_PER_WISH * hmap_count(&s->wishes);
 }
 
-/* Returns true if so much waits for 's' that a peer's further messages would
- * soon end the session. */
-bool
-session_is_flooded(const struct session *s)
+/* Lets one more packet of its own, with 'n_fds', wait for 's'.  May end 's' or
+ * another session of its port. */
+static void
+make_room(struct session *s, size_t n_fds)
 {
-    return s->n_queued >= get_queue_limit(s) - SESSION_MAX_QUEUE / 4;
+    if (s->n_own >= get_queue_limit(s)) {
+        session_violation(s, "%"PRIuSIZE" messages wait and it does not read",
+                          s->n_own);
+    }
+    if (is_full(s->port, n_fds)) {
+        flush_port(s->port);
+    }
+    while (is_full(s->port, n_fds)) {
+        end_most_silent(s->port);
+    }
 }
 
-static void
+/* Returns the packet, which the caller must charge. */
+static struct session_packet *
 enqueue(struct session *s, const void *data, size_t size, const int fds[],
         size_t n_fds)
 {
-    size_t limit = get_queue_limit(s);
-
-    if (s->n_queued >= limit) {
-        session_violation(s, "%"PRIuSIZE" messages wait and it does not read",
-                          limit);
-    }
-    make_room(s->port, n_fds);
-    if (s->dead) {
-        return;
-    }
-
     struct session_packet *packet = xmalloc(sizeof *packet + size);
 
+    packet->account = NULL;
     packet->size = size;
     packet->n_fds = 0;
     memcpy(packet->data, data, size);
@@ -535,30 +541,106 @@ enqueue(struct session *s, const void *data, size_t size, const int fds[],
     }
     ovs_list_push_back(&s->queue, &packet->node);
     s->n_queued++;
-    s->port->queued_bytes += sizeof *packet + size;
-    s->port->queued_fds += packet->n_fds;
     update_events(s);
+    return packet;
 }
 
-/* Sends the 'size' bytes at 'packet' with the 'n_fds' descriptors in 'fds',
- * which stay the caller's, now or when there is room. */
-void
-session_send(struct session *s, const void *packet, size_t size,
-             const int fds[], size_t n_fds)
+/* Returns false if 'packet' has to wait. */
+static bool
+try_send(struct session *s, const void *packet, size_t size, const int fds[],
+         size_t n_fds)
 {
-    int error = EAGAIN;
+    int error = s->dead ? 0
+                : s->n_queued ? EAGAIN
+                : send_packet(s->socket.fd, packet, size, fds, n_fds);
 
-    if (s->dead) {
-        return;
-    }
-    if (!s->n_queued) {
-        error = send_packet(s->socket.fd, packet, size, fds, n_fds);
-    }
-    if (error == EAGAIN) {
-        enqueue(s, packet, size, fds, n_fds);
-    } else if (error) {
+    if (error && error != EAGAIN) {
         session_kill(s);
     }
+    return error != EAGAIN;
+}
+
+/* Sends the 'size' bytes at 'data' with the 'n_fds' descriptors in 'fds',
+ * which stay the caller's, now or when there is room.  Too many such packets
+ * end 's', so no peer may be able to cause them at will. */
+void
+session_send(struct session *s, const void *data, size_t size,
+             const int fds[], size_t n_fds)
+{
+    if (try_send(s, data, size, fds, n_fds)) {
+        return;
+    }
+    make_room(s, n_fds);
+    if (!s->dead) {
+        struct session_packet *packet = enqueue(s, data, size, fds, n_fds);
+
+        s->n_own++;
+        s->port->queued_bytes += sizeof *packet + size;
+        s->port->queued_fds += packet->n_fds;
+    }
+}
+
+/* Sends as session_send() does, but too many packets end the subject of
+ * 'cause' in place of 's'.  Without a subject, the caller must bound them. */
+void
+session_send_for(struct session *s, struct backlog_cause cause,
+                 const void *data, size_t size, const int fds[], size_t n_fds)
+{
+    struct backlog *backlog = &s->port->backlog;
+
+    if (s->n_queued && backlog_is_overdrawn(backlog, cause.gid)) {
+        flush_port(s->port);
+    }
+    if (try_send(s, data, size, fds, n_fds)) {
+        return;
+    }
+
+    bool is_overdrawn = backlog_is_overdrawn(backlog, cause.gid);
+    struct session_packet *packet = enqueue(s, data, size, fds, n_fds);
+    struct backlog_account *account = backlog_charge(
+        backlog, s->id, cause, sizeof *packet + size, packet->n_fds);
+
+    packet->account = account;
+    if ((is_overdrawn || account->usage.n_packets > get_queue_limit(s))
+        && ovs_list_is_empty(&account->flood_node)) {
+        ovs_list_push_back(&floods, &account->flood_node);
+    }
+}
+
+/* Returns true if 'peer_gid' may give 's' a further channel or lane. */
+bool
+session_has_room(const struct session *s, const uint8_t peer_gid[16])
+{
+    if (s->n_queued && !backlog_has_room(&s->port->backlog, peer_gid)) {
+        flush_port(s->port);
+    }
+    return !s->n_queued || backlog_has_room(&s->port->backlog, peer_gid);
+}
+
+/* Returns true if 's' takes a packet of 'cause' that the caller could drop or
+ * refuse.  It takes none while 'max_packets' of that cause wait. */
+bool
+session_takes(const struct session *s, struct backlog_cause cause,
+              size_t max_packets)
+{
+    return backlog_count(&s->port->backlog, s->id, cause) < max_packets
+           && session_has_room(s, cause.gid);
+}
+
+/* Returns a session for which too much of '*causep' waits, or NULL.  The
+ * caller must end that subject. */
+struct session *
+session_take_flood(struct backlog_cause *causep)
+{
+    if (ovs_list_is_empty(&floods)) {
+        return NULL;
+    }
+
+    struct backlog_account *account = CONTAINER_OF(
+        ovs_list_pop_front(&floods), struct backlog_account, flood_node);
+    ovs_list_init(&account->flood_node);
+    *causep = account->cause;
+    return session_lookup(account->session);
 }
 
 /* Answers 'request' with the positive errno 'error'. */
@@ -694,7 +776,7 @@ void
 session_wait(void)
 {
     keep_spare();
-    if (!ovs_list_is_empty(&dead_sessions)) {
+    if (!ovs_list_is_empty(&dead_sessions) || !ovs_list_is_empty(&floods)) {
         poll_immediate_wake();
     }
 }

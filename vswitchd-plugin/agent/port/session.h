@@ -21,8 +21,9 @@
  *
  * Budgets: one message each time it is the session's turn (events.h),
  * the port's calls-per-second (port.h), and no reading while answers
- * wait in the queue.  What other ports' guests can cause again and again is
- * put off meanwhile, lest they fill the queue of one that is stopped.
+ * wait in the queue.  Only a session's own packets can end it: answers to its
+ * requests, and news of its port.  A packet that a peer can cause goes through
+ * session_send_for(), and counts against that peer (backlog.h).
  *
  * Trust: every byte read is the guest's.  Form is checked here, values by the
  * handlers.  The counters page is written by the guest at any time: each word
@@ -39,12 +40,13 @@
 #include "openvswitch/hmap.h"
 #include "openvswitch/list.h"
 
-#define SESSION_MAX_QUEUE 4096  /* Packets; then the endpoint is given up. */
+/* Packets that may wait: of a session's own, or about one channel or QP. */
+#define SESSION_MAX_QUEUE 4096
 
 /* So many more: one change of the switch may have news for each QP. */
 #define SESSION_QUEUE_PER_WISH 4
 
-/* Of all sessions of a port together; then the one that reads least is. */
+/* Of the own packets of a port's sessions; then the one with most ends. */
 #define SESSION_MAX_QUEUED_BYTES (64 << 20)
 #define SESSION_MAX_QUEUED_FDS 1024
 
@@ -111,6 +113,7 @@ struct session {
     /* Packets that wait for room. */
     struct ovs_list queue;
     size_t n_queued;
+    size_t n_own;               /* Those of them that no peer has caused. */
     bool awaited;               /* Something is put off until it has read. */
 };
 
@@ -123,10 +126,16 @@ void session_set_comm(struct session *, const char guest_comm[16]);
 void session_accept(struct event_source *listen_source, uint32_t events);
 void session_send(struct session *, const void *packet, size_t size,
                   const int fds[], size_t n_fds);
+void session_send_for(struct session *, struct backlog_cause,
+                      const void *packet, size_t size, const int fds[],
+                      size_t n_fds);
 void session_send_error(struct session *, const struct port_msg_hdr *request,
                         int error);
 bool session_is_behind(struct session *);
-bool session_is_flooded(const struct session *);
+bool session_has_room(const struct session *, const uint8_t peer_gid[16]);
+bool session_takes(const struct session *, struct backlog_cause,
+                   size_t max_packets);
+struct session *session_take_flood(struct backlog_cause *);
 bool session_has_read_all(const struct session *);
 bool session_has_unread(const struct session *);
 void session_kill(struct session *);

@@ -190,7 +190,7 @@ channel_to(struct session *s, struct session *m, struct way ways[N_WAYS])
                                  m->port->id.gids[0], way->path, &reason));
     if (c) {
         c->ends[channel_side(c, s)].wanted = true;
-    } else if (s != m
+    } else if (s != m && session_has_room(m, s->port->id.gids[0])
                && (channel_may_cost(s, m) || !channel_has_room(m->port))) {
         way->full = true;       /* It is not that process alone. */
     }

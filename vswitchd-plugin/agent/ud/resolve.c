@@ -165,7 +165,8 @@ resolve_answer(struct session *s, struct resolve *r, const struct channel *c,
     port_msg_init(&msg.hdr, PORT_MSG_RESOLVED, sizeof msg, 0);
     memcpy(msg.peer_gid, r->peer_gid, 16);
     text_copy(msg.reason, reason, sizeof msg.reason);
-    session_send(s, &msg, sizeof msg, NULL, 0);
+    session_send_for(s, backlog_cause_of(r->peer_gid), &msg, sizeof msg, NULL,
+                     0);
 }
 
 /* Records that the switch refuses the destination 'r' for 'reason'. */
