@@ -320,7 +320,7 @@ mw_enter(const struct qp *qp, uint32_t key, uint64_t *addrp, uint64_t length,
     if (mw->key == key && mw->pd == qp->pd
         && (mw->type == MW_TYPE_1 || mw->qp == qp)
         && (mw->access & access) == access
-        && length <= mw->length
+        && *addrp >= mw->first && length <= mw->length
         && *addrp - mw->first <= mw->length - length) {
         *addrp += mw->addr - mw->first;
         return mw;

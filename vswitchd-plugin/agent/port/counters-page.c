@@ -146,7 +146,7 @@ counters_page_get_mark(const struct session *s, uint32_t qpn)
 {
     const struct lease *lease = lease_lookup(&s->port->qps, qpn);
 
-    if (!s->counters) {
+    if (!s->counters || !lease || lease->owner != s) {
         return 0;
     }
     /* Acquire: pairs with the release in marks_store(). */
@@ -235,7 +235,7 @@ counters_page_set_channel(struct session *s, uint32_t qpn,
 {
     const struct lease *lease = lease_lookup(&s->port->qps, qpn);
 
-    if (s->counters) {
+    if (s->counters && lease && lease->owner == s) {
         uint32_t row = lease->row + (qpn - lease->first);
 
         count_row(s, row);
