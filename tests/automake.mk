@@ -71,6 +71,7 @@ TESTSUITE_AT = \
 TESTSUITE_HELPERS = \
 	tests/support/commands.py \
 	tests/support/proxmox_args.py \
+	tests/support/qemu_blocker.py \
 	tests/support/database.sh \
 	tests/support/esp-count.py \
 	tests/support/ctl.py \
@@ -255,6 +256,7 @@ GUESTS = \
 	tests/vms/connections.py \
 	tests/vms/blockers.py \
 	tests/vms/companion.py \
+	tests/vms/demo \
 	tests/vms/doorbells.py \
 	tests/vms/faults.py \
 	tests/vms/hard_moves.py \

@@ -20,6 +20,10 @@ SOURCE = Path(__file__).resolve().parents[2]
 BUILD = SOURCE / '_build'
 COUNT_TESTS = SOURCE / 'build-aux/count-tests'
 
+# Begins the reason of the one skip that CI allows a feature's case.
+# count-tests and tests/allowed-skips have it too.
+BLOCKED = 'QEMU blocks migration - '
+
 
 class Error(Exception):
     """A fault of the table or of the call, with its remedy."""

@@ -10,13 +10,16 @@ import textwrap
 import time
 from pathlib import Path
 
-from . import Error, count_processors, is_ci, kinds, schedule, table
+from . import BLOCKED, Error, count_processors, is_ci, kinds, schedule, table
 from .job import Job
 
 
 def check_features(job: Job) -> None:
-    """Each case that stands for a feature must exist, and in CI must run."""
-    ran = job.names_of('pass', 'fail')
+    """Each case that stands for a feature must exist, and in CI must run as
+    far as QEMU lets it."""
+    ran = job.names_of('pass', 'fail') + [
+        name.partition(f' ({BLOCKED}')[0] for name in job.names_of('skip')
+        if BLOCKED in name]
     if is_ci() or not job.names_of('skip'):
         for feature, case in job.stage.features:
             if not any(table.matches(name, [case]) for name in ran):

@@ -11,7 +11,7 @@ import time
 from commands import scaled
 from definitions import ATTACH, DETACH, want_same
 from machines import TIMEOUT_S, wait_for
-from runner import case, want
+from runner import case, skip_for, want
 
 
 def restore_in_outage(host):
@@ -30,6 +30,14 @@ def restore_in_outage(host):
     want(has_waited, 'the restore has not waited for the database')
 
 
+def save_and_restore(host):
+    host.save('vm')
+    want(not host.has_device('vm'), 'the device of a saved VM runs')
+    want('saved VM needs it' in host.sh(DETACH + 'vm --dry-run'), 'no word')
+    restore_in_outage(host)
+    want(host.has_device('vm'), 'the restored VM has no device')
+
+
 @case('hook', 'libvirt - the device runs while its VM does', after='join')
 def hook(bed):
     h1 = bed.h1
@@ -41,11 +49,9 @@ def hook(bed):
         want('Restart the domain' in h1.sh(ATTACH + 'vm'), 'no word of it')
         h1.sh('virsh destroy vm; virsh start --paused vm')
         want(h1.has_device('vm'), 'the device does not run')
-        h1.sh('virsh managedsave vm')
-        want(not h1.has_device('vm'), 'the device of a saved VM runs')
-        want('saved VM needs it' in h1.sh(DETACH + 'vm --dry-run'), 'no word')
-        restore_in_outage(h1)
-        want(h1.has_device('vm'), 'the restored VM has no device')
+        blocker = h1.find_blocker()
+        if not blocker:
+            save_and_restore(h1)
 
         # A clone neither shares the device, nor stops it, nor takes the port.
         h1.define(re.sub('<uuid>.*', '', h1.xml('vm'))
@@ -63,6 +69,7 @@ def hook(bed):
         h1.sh('virsh destroy vm')
         want(not h1.has_device('vm'), 'the device runs on')
         want('Deleted port vm' in h1.sh(DETACH + 'vm'), 'the port stays')
+    skip_for(blocker)
 
 
 @contextlib.contextmanager

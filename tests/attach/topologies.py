@@ -138,7 +138,8 @@ def released(bed):
     h1.sh('pvrdma-ctl --wait port-add dvs0 vm host=h1,h2')
     try:
         h1.define(xml)
-        h1.sh('virsh start --paused vm; virsh managedsave vm')
+        h1.sh('virsh start --paused vm')
+        h1.save('vm')
         want('warning' not in h1.sh(ATTACH + 'vm'), 'a warning')
         h1.sh(f"virsh start vm; virsh migrate --live vm '{bed.h2.uri}'")
         bed.h2.sh('virsh destroy vm')
@@ -171,7 +172,8 @@ def released_q35(bed):
     h1.sh('pvrdma-ctl --wait port-add dvs0 vm host=h1,h2')
     try:
         h1.define(Path(__file__).with_name('domain-0.5.0.xml').read_text())
-        h1.sh('virsh start --paused vm; virsh managedsave vm')
+        h1.sh('virsh start --paused vm')
+        h1.save('vm')
         want('vm-attach' in exposure(h1), 'the doctor is content')
         want('warning' not in h1.sh(ATTACH + 'vm'), 'a warning')
         h1.sh('virsh start vm')

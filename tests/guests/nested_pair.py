@@ -6,11 +6,13 @@ The server runs inside m1.  The client runs inside m2, and moves to m3."""
 import concurrent.futures
 import contextlib
 
+import qemu_blocker
 from cases import case, on_host, packets, want
 from changes import wait_path
 from machines import Failure, image, workloads
 from nested import DISK, show
 from nested_vm import STEP_S, NestedVm, save_guest
+from runner import skip_for
 
 ADDRESSES = {'server': '10.8.1.1', 'client': '10.8.1.2'}
 N_PAIRS = 3                     # Two for NVMe, and one for NFS.
@@ -93,7 +95,7 @@ def go_by(client, path):
     want(n >= 4 * KIB // 4 if path == 'hca' else n == 0, f'{n} packets')
 
 
-def exercise(server, client, moved):
+def exercise(bed, server, client, moved):
     def list_pairs():
         return server.host.run(on_host(
             'ovs-appctl pvrdma/show server | grep -o "qp .*(client)"'))
@@ -113,6 +115,7 @@ def exercise(server, client, moved):
     wait_path(client.host, 'server', 'hca', N_PAIRS, STEP_S)
     server.reload()
     go_by(client, 'hca')
+    skip_for(qemu_blocker.find(bed.options.build))
     client.move_to(moved)
     client.stop()
     go_by(moved, 'hca')
@@ -136,7 +139,7 @@ def test_nested_pair(bed):
     with ports(bed) as places:
         vms = [NestedVm(host, port, what, saved) for host, port in places]
         try:
-            exercise(*vms)
+            exercise(bed, *vms)
         except Failure as failure:
             raise Failure('\n'.join([str(failure), *(
                 vm.last_words() for vm in vms)])) from None

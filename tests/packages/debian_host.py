@@ -9,6 +9,7 @@ import shutil
 from pathlib import Path
 
 import libvirt_lab
+import qemu_blocker
 import roots
 from machine import clock_options
 from machines import Failure, cache, image, output
@@ -111,6 +112,10 @@ def make_root(bed, folder, *installations):
         output('apt-get', 'download', 'libfuse3-3', cwd=root.path / 'opt')
     root.sh('rm -f /etc/hostname /etc/openvswitch/system-id.conf')
     root.sh(TRIM)
+    if qemu_blocker.IS_WANTED:          # AppArmor lets a domain run that name.
+        root.sh(f'mv {libvirt_lab.QEMU} /usr/bin/qemu-x86_64')
+        root.write(libvirt_lab.QEMU[1:],
+                   qemu_blocker.wrap(['/usr/bin/qemu-x86_64']))
     return root
 
 

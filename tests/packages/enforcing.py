@@ -166,7 +166,8 @@ def container(bed):
       after='confined-container')
 def qemu(bed):
     host = bed.host
-    host.sh('pvrdma-ctl -t 240 doctor h1p1 | grep "can run, migrate"')
+    host.sh('pvrdma-ctl -t 240 doctor h1p1 '
+            '| grep -E "can run, migrate|blocks migration"')
     host.sh('virsh start vm1; cd /proc/$(pidof qemu-system-x86_64); '
             'grep -a svirt_t attr/current; grep /pvrdma-doorbells maps')
     guest = host.log_in('vm1')

@@ -8,7 +8,7 @@ from debian_host import Host, make_image, make_root
 from machines import workloads
 from machines.lan import Lan
 from machines.switch import Port
-from runner import case, want
+from runner import case, skip_for, want
 
 
 def make_image_with_ssh(bed):
@@ -57,6 +57,7 @@ def start_with_own_disk(host):
       after='hosts')
 def reboot(bed):
     h1 = bed.reader.h1
+    skip_for(h1.find_blocker())
     h1.sh('cat >/etc/systemd/network/lan.network',
           '[Match]\nName=eth0\n[Network]\nAddress=10.1.0.1/24\n')
 

@@ -10,7 +10,7 @@ from commands import FACTOR
 from debian_host import Host, make_image, make_root
 from machines import Failure
 from machines.lan import Lan
-from runner import SOURCE, case, want
+from runner import SOURCE, Skip, case, skip_for, want
 
 SCRIPTS = ('''packages/booted.py packages/guests_unit.py
     system/agent/privileges.py
@@ -52,6 +52,17 @@ def journal_on_failure(host):
         raise Failure(f'{failure}\n{journal}') from None
 
 
+def save_and_restore(host):
+    """Returns the reason for a skip, or None."""
+    try:
+        host.save('--bypass-cache vm')
+    except Skip as reason:
+        return reason
+    host.machine.wait_until('! systemctl is-active pvrdma-vm@vm')
+    host.sh('virsh start --bypass-cache vm')
+    return None
+
+
 def libvirt(bed):
     """the system's libvirt starts, saves and restores a VM"""
     host = bed.host
@@ -64,23 +75,23 @@ def libvirt(bed):
         host.refuses('virsh start vm', 'does not start', 'loud')
 
         # A guest would take minutes to boot; libvirt_hosts.py boots some.
-        host.sh('rm /etc/default/pvrdma-vm-vm; virsh start --paused vm; '
-                'virsh managedsave --bypass-cache vm')
-        host.machine.wait_until('! systemctl is-active pvrdma-vm@vm')
-        info = host.sh('virsh start --bypass-cache vm; virsh dominfo vm; '
-                       'journalctl -o cat -u pvrdma-vm@vm')
-        for words in 'apparmor', '(enforcing)', 'paused', 'saved the device':
+        host.sh('rm /etc/default/pvrdma-vm-vm; virsh start --paused vm')
+        blocker = save_and_restore(host)
+        info = host.sh('virsh dominfo vm; journalctl -o cat -u pvrdma-vm@vm')
+        want(blocker or 'saved the device' in info, info)
+        for words in 'apparmor', '(enforcing)', 'paused':
             want(words in info, f'no "{words}" in:\n{info}')
         want('unset environment' not in info, info)
         want(host.has_device('vm'), 'the port has no device')
         host.sh('grep /pvrdma-doorbells '
-                '/proc/$(pidof qemu-system-x86_64)/maps')
+                '/proc/$(cat /run/libvirt/qemu/vm.pid)/maps')
 
         # The doorbells' server outlives the unit, and ends with QEMU.
         is_left = 'pgrep --cgroup "$(cat /run/group)"'
         host.sh('systemctl show -P ControlGroup pvrdma-vm@vm >/run/group; '
                 f'systemctl stop pvrdma-vm@vm; {is_left}; virsh destroy vm')
         host.machine.wait_until('! ' + is_left)
+    return blocker
 
 
 def run_inside(bed, step):
@@ -102,13 +113,15 @@ def add_case(step, previous):
           after=previous.__name__ if previous else 'build')
     def run(bed):
         want(bed.last_step is previous, 'an earlier step has failed')
+        reason = None
         if step.__module__ == booted.__name__:
             run_inside(bed, step)
         else:
-            step(bed)
+            reason = step(bed)
         bed.last_step = step
         if step is STEPS[-1]:
             bed.stack.close()
+        skip_for(reason)
 
 
 for pair in zip(STEPS, (None, *STEPS)):

@@ -9,10 +9,11 @@ import re
 import shlex
 from pathlib import Path
 
+import qemu_blocker
 from machines import TIMEOUT_S, cache, image, output, step, wait_for, workloads
 from machines.rping import succeeded
 from machines.switch import Port
-from runner import SOURCE, want
+from runner import SOURCE, Failure, skip_for, want
 
 PAGE = SOURCE / 'Documentation/howto/libvirt.rst'
 MAX_COMMANDS = 9                # From installed packages to the first data.
@@ -99,6 +100,23 @@ class Host:
         status, text = self.attempt(line, *args, **more)
         want(not status, f'{self.name}: {line}: status {status}\n{text}')
         return text
+
+    def find_blocker(self):
+        """Returns the reason for a skip if this host's QEMU has one."""
+        return qemu_blocker.reason_in(self.sh(qemu_blocker.DOCTOR % QEMU))
+
+    @contextlib.contextmanager
+    def migrating(self):
+        """The block saves a VM of this host, or moves it away."""
+        try:
+            yield
+        except Failure:
+            skip_for(self.find_blocker())
+            raise
+
+    def save(self, words):
+        with self.migrating():
+            self.sh('virsh managedsave ' + words)
 
     def refuses(self, line, *words):
         status, text = self.attempt(line)
@@ -198,7 +216,8 @@ class Reader:
              'the device does not run on h1 alone')
 
         h1.refuses_unplugging('vm1')
-        self.type_through('virsh migrate')
+        with h1.migrating():
+            self.type_through('virsh migrate')
         guest = h2.log_in('vm1')
         want(workloads.checksum(guest, workloads.DISK, 1) == written,
              'the disk has other data')

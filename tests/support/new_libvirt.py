@@ -2,8 +2,10 @@
 # Copyright (c) 2026 The ovs-pvrdma authors.
 """Debian 12's libvirt cannot migrate a VM of the QEMU that the guests need.
 So the one from that QEMU's suite is laid over /usr, in a mount namespace."""
+import qemu_blocker
 from machines import cache, image, step
 
+QEMU = '/usr/bin/qemu-system-x86_64'
 PACKAGES = ('qemu-system-x86', 'libvirt-daemon', 'libvirt-daemon-driver-qemu',
             'libvirt-clients')
 
@@ -23,9 +25,13 @@ def find():
 
 def mounts():
     """Returns the lines of shell that lay it over /usr."""
-    return (f'mount -t overlay -o "lowerdir={find()}/usr:/usr" none /usr\n'
-            f'mount --bind "{find()}/{image.LIBRARIES}/qemu" '
-            f'/{image.LIBRARIES}/qemu\n')
+    lines = (f'mount -t overlay -o "lowerdir={find()}/usr:/usr" none /usr\n'
+             f'mount --bind "{find()}/{image.LIBRARIES}/qemu" '
+             f'/{image.LIBRARIES}/qemu\n')
+    if qemu_blocker.IS_WANTED:
+        stand_in = qemu_blocker.make_stand_in([f'{find()}{QEMU}'])
+        lines += f'mount --bind "{stand_in}" {QEMU}\n'
+    return lines
 
 
 def drivers():

@@ -19,7 +19,8 @@ from commands import scaled
 SOURCE = Path(__file__).resolve().parents[2]
 os.environ.setdefault('PVRDMA_VMS_TIMEOUT', str(scaled(120)))
 sys.path[1:1] = [str(SOURCE / 'utilities'), str(SOURCE / 'build-aux')]
-from machines import Failure, Unavailable               # noqa: E402
+import qemu_blocker                                     # noqa: E402
+from machines import Blocked, Failure, Unavailable      # noqa: E402
 from stages import table                                # noqa: E402
 
 SKIPPED = 77
@@ -66,6 +67,11 @@ def want(condition, problem):
         raise Failure(problem)
 
 
+def skip_for(reason):
+    if reason:
+        raise Skip(reason)
+
+
 class Report:
     def __init__(self):
         self.verdicts = []
@@ -95,7 +101,7 @@ class Report:
         return 1 if n_failed else 0
 
 
-def run_case(bed, report, one):
+def run_case(bed, report, one, build):
     started = time.monotonic()
     bed.notes = []
     try:
@@ -104,6 +110,10 @@ def run_case(bed, report, one):
         verdict = 'ok'
     except Skip as reason:
         verdict = f'skipped ({reason})'
+    except Blocked as refusal:
+        reason = qemu_blocker.find(build)
+        verdict = f'skipped ({reason})' if reason else f'FAILED ({one.name})'
+        bed.notes += [str(refusal), bed.after_failure(f'blocked-{one.name}')]
     except Exception as failure:
         verdict = f'FAILED ({one.name})'
         bed.notes += [str(failure) if isinstance(failure, Failure)
@@ -172,10 +182,11 @@ def main(parser, make_bed):
         parser.error(f'{options.build} is not built: run ./quickstart build')
     report = Report()
     try:
+        qemu_blocker.put_in_path_if_wanted()
         bed = make_bed(options, chosen)
         try:
             for one in chosen:
-                run_case(bed, report, one)
+                run_case(bed, report, one, options.build)
         finally:
             bed.close()
     except Unavailable as reason:

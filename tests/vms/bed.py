@@ -79,6 +79,7 @@ def expect_path(port, peer, suffix=''):
 class Bed(runner.Bed):
     def __init__(self, site, doorbells, max_pause=None):
         self.site = site
+        self.build = Path(site.pvrdma_vm).parents[1]
         self.doorbells = doorbells      # For the tests that name no mode.
         self.device_options = [f'--max-pause={max_pause}'] if max_pause else []
         self.directory = site.directory

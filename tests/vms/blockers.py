@@ -1,32 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
 # Copyright (c) 2026 The ovs-pvrdma authors.
 """What the doctor and the demos say of the real QEMU.  Nothing is booted."""
-import json
-import shlex
+import re
 
-from machines import Failure, migration, output
+import qemu_blocker
+from machines import Blocked, image, migration, output
 from machines.qemu import Machine
 from runner import case, want
 
-# No released QEMU blocks the migration of vfio-user, so this device does.
-BLOCKER = ['-object', 'memory-backend-memfd,id=blocker,size=4096,share=on',
-           '-device', 'ivshmem-plain,memdev=blocker,master=off']
 REASON = 'Migration is disabled'
-
-
-def ask_doctor(bed, qemu, blocker=()):
-    """A machine with a vfio-user device gets 'blocker' too."""
-    wrapper = bed.site.directory / 'qemu'
-    wrapper.write_text('#!/bin/sh\ncase $* in *vfio-user-pci*) '
-                       f'set -- "$@" {shlex.join(blocker)}; esac\n'
-                       f'exec {shlex.join(qemu)} "$@"\n')
-    wrapper.chmod(0o755)
-    text = output(
-        'on', 'h1', 'sh', '-c', 'pvrdma-ctl -t 240 doctor --format=json '
-        f'--qemu={shlex.quote(str(wrapper))}; true')
-    return '\n'.join(f'{finding["status"]} {finding["message"]}'
-                     for finding in json.loads(text)
-                     if finding['check'] == 'qemu')
 
 
 def ask_demo(bed, qemu):
@@ -34,8 +16,8 @@ def ask_demo(bed, qemu):
     machine.launch([*qemu, '-S', '-nodefaults', '-display', 'none'])
     try:
         migration.move(machine, 'h2')
-    except Failure as failure:
-        return str(failure)
+    except Blocked as refusal:
+        return str(refusal)
     finally:
         machine.kill_qemu()
     return 'it has moved'
@@ -43,11 +25,26 @@ def ask_demo(bed, qemu):
 
 @case('blockers', "the doctor and the demos name QEMU's blockers")
 def blockers(bed):
-    qemu = bed.site.image.qemu
-    text = ask_doctor(bed, qemu)
-    want(text.startswith('ok ') and 'can run, migrate' in text, text)
-    text = ask_doctor(bed, qemu, BLOCKER)
-    want(text.startswith('warn ') and 'blocks migration' in text
-         and REASON in text, text)
-    text = ask_demo(bed, qemu + BLOCKER)
+    qemu, build = bed.site.image.qemu, bed.build
+    guest = bed.unbooted('c')
+    guest.start_qemu(['-S', *guest.device_arguments('--migratable')])
+    is_blocked = 'blocked-reasons' in guest.ask('query-migrate')
+    report = qemu_blocker.ask_doctor(build, qemu)
+    want(qemu_blocker.reason_in(report) if is_blocked
+         else 'can run, migrate' in report, report)
+    if not is_blocked:
+        text = qemu_blocker.find(build,
+                                 [str(qemu_blocker.make_stand_in(qemu))])
+        want(REASON in text, text)
+    text = ask_demo(bed, qemu + qemu_blocker.DEVICE)
     want('because QEMU' in text and REASON in text, text)
+
+
+@case('modules', "the fetched QEMU looks for none of this machine's modules",
+      fetch=image.fetched_qemu)
+def modules(bed):
+    trace = bed.directory / 'modules.trace'
+    output('strace', '-fo', trace, '--trace=%file', *image.fetched_qemu(),
+           '-device', 'help')
+    tried = re.findall(r'"(.*/qemu/.*\.so)"', trace.read_text())
+    want(tried and not any(path.startswith('/usr/') for path in tried), tried)

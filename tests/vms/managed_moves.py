@@ -8,17 +8,22 @@ import uuid
 import managed
 import moves
 import new_libvirt
+import qemu_blocker
 from bed import need_namespaces
 from machines import Failure, output, spawn, wait_for
-from runner import case
+from runner import case, skip_for
 
 UUID = f'<uuid>{uuid.uuid4()}</uuid>'
 
 
+def make_prefix():
+    return ['unshare', '--mount', 'sh', '-ec',
+            new_libvirt.mounts() + 'exec "$@"', 'sh']
+
+
 class Libvirt:
     def __init__(self, home):
-        self.prefix = ['unshare', '--mount', 'sh', '-ec',
-                       new_libvirt.mounts() + 'exec "$@"', 'sh']
+        self.prefix = make_prefix()
         (home / 'libvirt').mkdir(parents=True)
         (home / 'libvirt/qemu.conf').write_text(managed.QEMU_CONF
                                                 + 'max_core = 0\n')
@@ -76,6 +81,7 @@ def virsh(bed):
         file.unlink()
 
     need_namespaces()
+    skip_for(qemu_blocker.find(bed.build, [*make_prefix(), new_libvirt.QEMU]))
     target, = bed.guests('a')
     with moves.traveller(bed) as guest, contextlib.ExitStack() as stack:
         hosts = [stack.enter_context(contextlib.closing(

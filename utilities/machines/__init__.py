@@ -28,6 +28,10 @@ class Failure(Exception):
     """A step did not have the result that it should."""
 
 
+class Blocked(Exception):
+    """QEMU refuses to migrate or save a machine, which runs on."""
+
+
 @contextlib.contextmanager
 def step(title: str) -> Iterator[None]:
     """Shows the progress of a long step, as quickstart does."""

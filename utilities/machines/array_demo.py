@@ -76,17 +76,19 @@ def demonstrate(vm: Guest, target: Guest) -> None:
     show(vm, f'mke2fs -b 4096 {workloads.DISK} >/dev/null; '
              f'mount -t ext4 {workloads.DISK} /mnt; df -h /mnt')
 
-    say('The VM moves to h2 while it writes files')
     writer = vm.start(WRITER)
     wait_for_files(vm, 4)
-    with step('Migrating'):
-        vm_ms, device_ms = migration.move(vm, 'h2')
+    if migration.can_show_move(vm):
+        say('The VM moves to h2 while it writes files')
+        with step('Migrating'):
+            vm_ms, device_ms = migration.move(vm, 'h2')
+        print(f'The VM paused for {vm_ms} ms, its device for '
+              f'{device_ms:.0f} ms.')
     wait_for_files(vm, 4)
     vm.run('touch /tmp/stop')
     writer.wait()
-    print(f'The VM paused for {vm_ms} ms, its device for {device_ms:.0f} ms.\n'
-          f'h2$ ovs-appctl pvrdma/show {vm.port.name}\n{vm.port.show()}',
-          end='')
+    print(f'{vm.port.host}$ ovs-appctl pvrdma/show {vm.port.name}\n'
+          + vm.port.show(), end='')
     compare(vm, target)
 
 

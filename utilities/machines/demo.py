@@ -84,7 +84,7 @@ def demonstrate(vm1: Guest, vm2: Guest) -> None:
         if 'by a relay' in shown:
             raise Failure(f'the device of {guest.name} takes a relay, so it '
                           'does not run as the user of this demo')
-    if vm1.port.host != vm2.port.host:
+    if vm1.port.host != vm2.port.host and migration.can_show_move(vm2):
         demonstrate_move(vm1, vm2)
     workloads.disconnect_disk(vm2)
 

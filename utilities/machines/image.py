@@ -4,6 +4,7 @@
 A guest also has the stock vmw_pvrdma, built from Debian's kernel source, and
 this machine's RDMA programs.  All of it is kept in the cache.
 """
+import contextlib
 import dataclasses
 import lzma
 import os
@@ -97,14 +98,16 @@ def is_new_enough(qemu: Sequence[str]) -> bool:
     return match is not None and (int(match[1]), int(match[2])) >= QEMU_OLDEST
 
 
-def find_qemu() -> list[str]:
-    system = shutil.which('qemu-system-x86_64')
-    if system and is_new_enough([system]):
-        return [system]
-
-    # That QEMU is of a newer Debian, so it runs on the libraries beside it.
+def fetched_qemu() -> list[str]:
+    """That QEMU is of a newer Debian, and runs on the libraries beside it."""
     root = cache.entry('qemu', QEMU_SUITES, fetch_qemu)
     libraries = root / LIBRARIES
+
+    # A module that the cache lacks would come from this machine's own QEMU.
+    # This link beside the running program, the loader, replaces the root of
+    # all paths that are compiled in.
+    with contextlib.suppress(FileExistsError):
+        (libraries / 'qemu-bundle').symlink_to('../../..')
     qemu = ['env', f'QEMU_MODULE_DIR={libraries}/qemu',
             f'{libraries}/ld-linux-x86-64.so.2',
             '--library-path', str(libraries),
@@ -114,6 +117,11 @@ def find_qemu() -> list[str]:
         raise Unavailable(f'{root}: this QEMU does not run or is older than '
                           '10.1; remove the directory to fetch another')
     return qemu
+
+
+def find_qemu() -> list[str]:
+    system = shutil.which('qemu-system-x86_64')
+    return [system] if system and is_new_enough([system]) else fetched_qemu()
 
 
 def find_ovmf() -> Path:

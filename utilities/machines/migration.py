@@ -13,9 +13,10 @@ import itertools
 import re
 from typing import Any, Iterator
 
-from . import Failure, output, wait_for
+from . import Blocked, Failure, output, wait_for
 from .guest import Guest
 from .switch import Port
+from .transcript import say
 
 SWITCH = 'dvs0'
 NUMBERS = itertools.count(1)
@@ -106,6 +107,17 @@ def take_over(guest: Guest, twin: Guest) -> None:
     reach(twin, 'completed')
     twin.ask('cont')
     guest.change_places(twin)
+
+
+def can_show_move(guest: Guest) -> bool:
+    """Prints why, if a demo must leave its migration out."""
+    try:
+        guest.check_migratable()
+    except Blocked as reason:
+        say('No migration')
+        print(reason)
+        return False
+    return True
 
 
 def move(guest: Guest, host: str) -> tuple[int, float]:

@@ -13,7 +13,7 @@ import time
 from pathlib import Path
 from typing import Any, Optional, Sequence
 
-from . import TIMEOUT_S, Failure, spawn, wait_for
+from . import TIMEOUT_S, Blocked, Failure, spawn, wait_for
 
 ROUTINE = re.compile('waiting for connection|Could not enable error recovery')
 
@@ -98,21 +98,24 @@ class Machine:
                          if not ROUTINE.search(line))
 
     def ask(self, command: str, **arguments: object) -> Any:
-        """Returns the result of a QMP command, or raises Failure."""
+        """Returns the result of a QMP command, or raises Failure.  "migrate"
+        may raise Blocked."""
+        if command == 'migrate':
+            self.check_migratable()
         answer = self.qmp(command, **arguments)
         if 'error' in answer:
             raise Failure(f'{self.name}: {command}: {answer["error"]["desc"]}')
         return answer['return']
 
     def check_migratable(self) -> None:
-        """Raises Failure if QEMU would refuse to migrate the machine."""
+        """Raises Blocked if QEMU would refuse to migrate the machine."""
         reasons = self.ask('query-migrate').get('blocked-reasons')
         if reasons:
             version = '{major}.{minor}.{micro}'.format_map(
                 self.ask('query-version')['qemu'])
-            raise Failure(f'{self.name} cannot move, because QEMU {version} '
+            raise Blocked(f'{self.name} cannot move, because QEMU {version} '
                           f'blocks its migration: {"; ".join(reasons)}\n'
-                          'Put a QEMU without that blocker, such as 11.1.4, '
+                          'To see it move, put a QEMU without that blocker '
                           'first in PATH as qemu-system-x86_64.')
 
     def qmp(self, command: str, **arguments: object) -> dict[str, Any]:
