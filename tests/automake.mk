@@ -14,6 +14,7 @@ TESTSUITE_AT = \
 	tests/system/agent/ovs-versions.at \
 	tests/system/agent/paths.at \
 	tests/system/agent/policy.at \
+	tests/system/agent/disk.at \
 	tests/system/agent/privileges.at \
 	tests/system/agent/schema.at \
 	tests/system/agent/vm-agent.at \
@@ -117,6 +118,7 @@ TESTSUITE_HELPERS = \
 	tests/system/agent/monitoring.py \
 	tests/system/agent/ovn.py \
 	tests/system/agent/path-changes.py \
+	tests/system/agent/disk.py \
 	tests/system/agent/policy.py \
 	tests/system/agent/privileges.py \
 	tests/system/agent/released-state/0.2.0/pvrdma-options.state \
@@ -461,6 +463,12 @@ noinst_PROGRAMS += tests/wall-clock.so
 tests_wall_clock_so_SOURCES = tests/programs/wall-clock.c
 tests_wall_clock_so_CFLAGS = $(AM_CFLAGS) -fPIC
 tests_wall_clock_so_LDFLAGS = -Wc,-shared
+
+# Stops or fills the disk of the program that preloads it.
+noinst_PROGRAMS += tests/held-disk.so
+tests_held_disk_so_SOURCES = tests/programs/held-disk.c
+tests_held_disk_so_CFLAGS = $(AM_CFLAGS) -fPIC
+tests_held_disk_so_LDFLAGS = -Wc,-shared
 
 # What registering a large region costs.
 noinst_PROGRAMS += tests/bench/registration

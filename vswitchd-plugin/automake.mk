@@ -201,6 +201,8 @@ libpvrdma_agent_a_SOURCES = \
 	vswitchd-plugin/agent/config/ovs-view.h \
 	vswitchd-plugin/agent/config/policy.c \
 	vswitchd-plugin/agent/config/policy.h \
+	vswitchd-plugin/agent/config/state-writer.c \
+	vswitchd-plugin/agent/config/state-writer.h \
 	vswitchd-plugin/agent/config/tls-versions.c \
 	vswitchd-plugin/agent/config/tls-versions.h \
 	vswitchd-plugin/agent/config/vm-user.c \
@@ -390,6 +392,8 @@ libpvrdma_agent_a_SOURCES = \
 	vswitchd-plugin/agent/uplink/uplinks.c \
 	vswitchd-plugin/agent/uplink/uplinks.h \
 	vswitchd-plugin/agent/util/deadlines.h \
+	vswitchd-plugin/agent/util/console.c \
+	vswitchd-plugin/agent/util/console.h \
 	vswitchd-plugin/agent/util/events.c \
 	vswitchd-plugin/agent/util/events.h \
 	vswitchd-plugin/agent/util/guest-pair.c \

@@ -97,6 +97,8 @@ def install():
     sh('dpkg -i %s/*.deb; useradd alice' % HERE)
     for unit in 'ovsdb-server', 'ovs-vswitchd', 'ovs-pvrdmad':
         sh('systemctl is-active ' + unit)
+    wait_for('the journal', lambda: '|INFO|' in sh(
+        'journalctl -t ovs-pvrdmad -p info'))
 
 
 def cluster():

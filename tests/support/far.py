@@ -55,7 +55,8 @@ def pid_of(host, daemon):
 def ended(pid):
     try:
         with open("/proc/%d/stat" % pid, encoding="ascii") as f:
-            return f.read().rsplit(")")[1][1] == "Z"
+            return (f.read().rsplit(")")[1][1] == "Z"
+                    and len(os.listdir("/proc/%d/task" % pid)) <= 1)
     except (FileNotFoundError, ProcessLookupError):
         return True
 

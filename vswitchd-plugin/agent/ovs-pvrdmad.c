@@ -4,7 +4,8 @@
 
 /* ovs-pvrdmad, the control plane of one host: reads the Open_vSwitch
  * database, serves the sockets of its pvrdma ports, and decides which path
- * each QP pair takes.  It never touches a payload byte.  One thread. */
+ * each QP pair takes.  It never touches a payload byte.  One thread does all
+ * but the writing of state files. */
 
 #include <config.h>
 
@@ -27,6 +28,7 @@
 #include "agent/config/certificate.h"
 #include "agent/config/host-config.h"
 #include "agent/config/ovs-view.h"
+#include "agent/config/state-writer.h"
 #include "agent/config/tls-versions.h"
 #include "agent/config/vm-user.h"
 #include "agent/connect/connect.h"
@@ -47,6 +49,7 @@
 #include "agent/uplink/roce-uplinks.h"
 #include "agent/uplink/taps.h"
 #include "agent/uplink/uplinks.h"
+#include "agent/util/console.h"
 #include "agent/util/events.h"
 #include "command-line.h"
 #include "common/appctl.h"
@@ -424,6 +427,7 @@ run_once(struct ovs_view *view, struct host_config *hc)
     roce_channel_run();
     companion_run();
     top_run();
+    state_writer_run();
 }
 
 static void
@@ -442,6 +446,7 @@ wait_once(const struct agent_exit *exit, struct ovs_view *view,
     vm_user_wait();
     last_policy_wait();
     top_wait();
+    state_writer_wait();
     events_wait();
     unixctl_server_wait(unixctl);
     poll_timer_wait_until(keys_due);
@@ -467,6 +472,7 @@ main(int argc, char *argv[])
     fatal_ignore_sigpipe();
 
     compat_daemonize_start();
+    console_init();
     raise_limits();
     tap_device_set_maker(tap_maker_start());
     ipsec_init();
@@ -483,6 +489,10 @@ main(int argc, char *argv[])
     char *problem = registry_init(ovs_rundir());
     if (problem) {
         VLOG_FATAL("%s", problem);
+    }
+    error = state_writer_init();
+    if (error) {
+        VLOG_FATAL("eventfd: %s", ovs_strerror(error));
     }
     last_policy_init();
     uplinks_init();
@@ -520,6 +530,7 @@ main(int argc, char *argv[])
     far_destroy();
     cluster_destroy();
     last_policy_destroy();
+    state_writer_flush();
     host_config_uninit(&host_config);
     ovs_view_destroy(view);
     unixctl_server_destroy(unixctl);

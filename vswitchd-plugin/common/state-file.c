@@ -7,6 +7,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -62,6 +63,21 @@ state_file_decode(const char *text, size_t size)
     return json;
 }
 
+/* Returns the malloc()ed text of a file that holds 'json'. */
+char *
+state_file_encode(const struct json *json)
+{
+    char *object = json_to_string(json, JSSF_SORT);
+    char *body = xasprintf("%s\n", object);
+    char *header = make_header(body, strlen(body));
+    char *text = xasprintf("%s%s", header, body);
+
+    free(header);
+    free(body);
+    free(object);
+    return text;
+}
+
 /* Returns the member 'name' of 'json' if it has 'type', otherwise NULL.
  * 'json' may be NULL or of any type. */
 const struct json *
@@ -96,13 +112,16 @@ state_file_find_options(const struct json *json, const char *interface)
         json, state_file_options_key(interface), JSON_OBJECT);
 }
 
-/* Stores the object in the file 'name' into '*jsonp', or NULL.  Returns a
- * malloc()ed sentence if the file exists but cannot be used, otherwise
- * NULL. */
-char *
-state_file_read(const char *name, struct json **jsonp)
+static char *
+get_pending_path(const char *name)
 {
-    char *path = xasprintf("%s/%s", ovs_dbdir(), name);
+    return xasprintf("%s/%s.pending", ovs_rundir(), name);
+}
+
+/* As state_file_read(), for the malloc()ed 'path', which it frees. */
+static char *
+read_path(char *path, struct json **jsonp)
+{
     int fd = open(path, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
     int error = fd < 0 ? errno : 0;
     char *problem = NULL;
@@ -127,6 +146,32 @@ state_file_read(const char *name, struct json **jsonp)
     }
     free(path);
     return problem;
+}
+
+/* Returns whether the file 'name' has a pending copy, and stores its object
+ * into '*jsonp', or NULL if the file is to be removed. */
+bool
+state_file_read_pending(const char *name, struct json **jsonp)
+{
+    free(read_path(get_pending_path(name), jsonp));
+    if (!*jsonp) {
+        return false;
+    }
+    if (shash_is_empty(json_object(*jsonp))) {
+        json_destroy(*jsonp);
+        *jsonp = NULL;
+    }
+    return true;
+}
+
+/* Stores the object in the file 'name' into '*jsonp', or NULL.  Returns a
+ * malloc()ed sentence if the file exists but cannot be used, otherwise
+ * NULL. */
+char *
+state_file_read(const char *name, struct json **jsonp)
+{
+    return (state_file_read_pending(name, jsonp) ? NULL
+            : read_path(xasprintf("%s/%s", ovs_dbdir(), name), jsonp));
 }
 
 /* Returns the version of the file's object 'json', or 0 if that is no positive
@@ -162,83 +207,120 @@ state_file_read_version(const char *name, int version, struct json **jsonp)
                      smap_get(&foreign, name));
 }
 
-/* Moves the file 'name', at 'path', out of the way if its version is unknown.
- * Returns NULL or a malloc()ed sentence. */
-static char *
-set_aside(const char *name, const char *path)
+/* Moves the file 'name' out of the way if its version is unknown.  Returns 0
+ * or a positive errno. */
+int
+state_file_set_aside(const char *name)
 {
     const char *aside = smap_get(&foreign, name);
+    char *path = xasprintf("%s/%s", ovs_dbdir(), name);
+    int error = aside && rename(path, aside) && errno != ENOENT ? errno : 0;
 
-    if (aside && rename(path, aside) && errno != ENOENT) {
-        return xasprintf("cannot rename %s to %s: %s", path, aside,
-                         ovs_strerror(errno));
+    if (!error) {
+        smap_remove(&foreign, name);
     }
-    smap_remove(&foreign, name);
-    return NULL;
+    free(path);
+    return error;
 }
 
-/* Makes the file 'path', which holds 'json' on the disk when this returns 0.
- * Otherwise returns a positive errno. */
 static int
-create(const char *path, const struct json *json)
+remove_file(const char *path)
 {
-    unlink(path);
+    return unlink(path) && errno != ENOENT ? errno : 0;
+}
 
-    /* The switch, which may run as another user, reads it too. */
-    int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0644);
+/* Returns 0 or a positive errno.  After a failure the old file is removed if
+ * possible, because it may allow what 'text' forbids. */
+static int
+replace_file(const char *path, const char *text, bool sync)
+{
+    char temporary[PATH_MAX];
+    size_t n;
+
+    if (snprintf(temporary, PATH_MAX, "%s.new", path) >= PATH_MAX) {
+        return ENAMETOOLONG;
+    }
+    unlink(temporary);
+
+    /* The switch, which may run as another user, reads the file too. */
+    int fd = open(temporary, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0644);
+    int error = fd < 0 ? errno : write_fully(fd, text, strlen(text), &n);
+
+    if (!error && (fchmod(fd, 0644) || (sync && fsync(fd))
+                   || rename(temporary, path))) {
+        error = errno;
+    }
+    if (fd >= 0) {
+        close(fd);
+    }
+    if (error) {
+        unlink(temporary);
+        unlink(path);
+    }
+    return error;
+}
+
+/* Unlike fsync_parent_dir(), this takes no lock of the log. */
+static int
+sync_directory(const char *path)
+{
+    int fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (fd < 0) {
         return errno;
     }
 
-    char *object = json_to_string(json, JSSF_SORT);
-    char *body = xasprintf("%s\n", object);
-    char *header = make_header(body, strlen(body));
-    size_t n;
-    int error = write_fully(fd, header, HEADER_SIZE, &n);
-
-    if (!error) {
-        error = write_fully(fd, body, strlen(body), &n);
-    }
-    if (!error && (fchmod(fd, 0644) || fsync(fd))) {
-        error = errno;
-    }
+    int error = fsync(fd) && errno != EINVAL ? errno : 0;
     close(fd);
-    free(header);
-    free(body);
-    free(object);
     return error;
 }
 
-/* Replaces the file 'name' by one that holds 'json', or removes it if 'json'
- * is NULL.  Returns NULL or a malloc()ed sentence.  After a failure the old
- * file is removed if possible, because it may allow what 'json' forbids. */
-char *
-state_file_write(const char *name, const struct json *json)
+/* Puts 'text' on the disk as the file 'name', or removes the file if 'text' is
+ * NULL.  Returns 0 or a positive errno.  Any thread may call this. */
+int
+state_file_store(const char *name, const char *text)
 {
-    char *path = xasprintf("%s/%s", ovs_dbdir(), name);
-    char *problem = set_aside(name, path);
+    char path[PATH_MAX];
 
-    if (problem) {
-        free(path);
-        return problem;
+    if (snprintf(path, PATH_MAX, "%s/%s", ovs_dbdir(), name) >= PATH_MAX) {
+        return ENAMETOOLONG;
     }
 
-    char *temporary = xasprintf("%s.new", path);
-    int error = json ? create(temporary, json) : 0;
+    int error = text ? replace_file(path, text, true) : remove_file(path);
+    return error || !text ? error : sync_directory(ovs_dbdir());
+}
 
-    if (json && !error) {
-        error = rename(temporary, path) ? errno : fsync_parent_dir(path);
-    }
-    if (!json || error) {
-        unlink(temporary);
-        if (unlink(path) && errno != ENOENT && !error) {
-            error = errno;
-        }
-    }
-    if (error) {
-        problem = xasprintf("cannot write %s: %s", path, ovs_strerror(error));
-    }
-    free(temporary);
+/* Lets readers of 'name' find 'text', or no file if 'text' is NULL, without
+ * waiting for a disk.  If that fails, readers find what the disk has. */
+void
+state_file_set_pending(const char *name, const char *text)
+{
+    struct json *empty = json_object_create();
+    char *removal = state_file_encode(empty);
+    char *path = get_pending_path(name);
+
+    replace_file(path, text ? text : removal, false);
     free(path);
-    return problem;
+    free(removal);
+    json_destroy(empty);
+}
+
+void
+state_file_drop_pending(const char *name)
+{
+    char *path = get_pending_path(name);
+
+    unlink(path);
+    free(path);
+}
+
+/* Removes the file 'name' while no agent runs.  Returns NULL or a malloc()ed
+ * sentence. */
+char *
+state_file_remove(const char *name)
+{
+    int error = state_file_store(name, NULL);
+
+    state_file_drop_pending(name);
+    return !error ? NULL : xasprintf("cannot remove %s/%s: %s", ovs_dbdir(),
+                                     name, ovs_strerror(error));
 }

@@ -24,9 +24,14 @@
  * A file of an unknown version is not used.  Before it would be replaced or
  * removed, it is renamed to NAME.vVERSION.
  *
- * Place: the agent writes them; the agent and the switch's plug-in read them.
+ * Until new contents are on the disk, they are in NAME.pending in
+ * ovs_rundir(), which readers prefer.  An empty object there stands for the
+ * file's removal.
  *
- * Thread-safety: one thread.
+ * Place: agent/config/state-writer.c writes them; the agent and the switch's
+ * plug-in read them.
+ *
+ * Thread-safety: one thread, except for state_file_store().
  *
  * Trust: a file may hold anything.  The caller checks the object's members. */
 
@@ -51,8 +56,15 @@
 
 char *state_file_read(const char *name, struct json **);
 char *state_file_read_version(const char *name, int version, struct json **);
-char *state_file_write(const char *name, const struct json *);
+char *state_file_remove(const char *name);
 
+int state_file_set_aside(const char *name);
+int state_file_store(const char *name, const char *text);
+bool state_file_read_pending(const char *name, struct json **);
+void state_file_set_pending(const char *name, const char *text);
+void state_file_drop_pending(const char *name);
+
+char *state_file_encode(const struct json *);
 struct json *state_file_decode(const char *text, size_t size);
 const struct json *state_file_member(const struct json *, const char *name,
                                      enum json_type);

@@ -81,6 +81,9 @@ def orders():
 
 
 def typo():
+    for server in A, B:         # As a full disk leaves the file.
+        os.makedirs(path(server))
+        Path(path(server, 'pvrdma-cluster.db')).touch()
     bad(start(B, TYPO, B, '--timeout=1'), 'not a member yet')
     good(start(A, A, B))
     good(start(B, A, B))

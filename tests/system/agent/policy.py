@@ -135,7 +135,7 @@ def test_outlives():
     vsctl("remove Open_vSwitch . external_ids pvrdma-remote")
     verdict("memcpy", target="h1p3")
     logged("restrictions are lifted")
-    assert not policy_file().exists()
+    wait_for("the removal", lambda: not policy_file().exists())
 
 
 def read_state(path):
@@ -212,6 +212,7 @@ def test_versions():
         logged(file.name + ": the file has format version 2")
     start_database()
     verdict("memcpy")
+    ctl("sync")
     for file in files:
         assert read_state(file)["version"] == 1
         assert Path(f"{file}.v2").read_bytes() == later[file]

@@ -443,6 +443,7 @@ def test_not_restored():
         assert not setting('h2', 'pvrdma-remote')
         assert not vsctl('list-br', host='h2')
 
+    on('', 'pvrdma-ctl', 'sync')
     whole = BACKUP.read_text()
     delete_conf_db('set Open_vSwitch . external_ids:system-id=clone')
     check_alone('has another external_ids:system-id')
@@ -466,7 +467,7 @@ def test_not_restored():
     delete_conf_db()
     wait_said('p2', 'pvrdma/show')
     ctl('h2', 'host-leave --force')
-    assert not BACKUP.exists()
+    wait_for('the removal', lambda: not BACKUP.exists())
 
 
 if __name__ == '__main__':

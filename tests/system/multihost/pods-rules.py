@@ -15,7 +15,8 @@ sys.dont_write_bytecode = True
 sys.path.append(os.environ['PVRDMA_TESTDIR'] + '/../utilities/kubernetes')
 from commands import on, run_tests  # noqa: E402
 from pvrdma_kubernetes import (  # noqa: E402
-    Problem, files, keys, networks, peers, policies, settings, tenants)
+    Problem, ensure_database, files, keys, networks, peers, policies, settings,
+    tenants)
 
 DEFAULTS = tenants.default_limits()
 GIGA = 10 ** 9
@@ -235,6 +236,19 @@ def test_profile():
     assert {'chroot', 'mbind'} <= set(usual['names'])
     assert usual['action'] == 'SCMP_ACT_ALLOW'
     assert added['names'] == ['userfaultfd'] and added['args']
+
+
+def test_database_file():
+    file, schema = Path('conf.db'), Path('schema')
+    schema.write_text('{"name": "Kept", "tables": {}}')
+    ensure_database(file, schema)
+    whole = file.read_bytes()
+    schema.write_text('{"name": "New", "tables": {}}')
+    for data, name in ((b'', 'New'), (whole[:-9], 'New'), (whole, 'Kept'),
+                       (whole + whole[:20], 'Kept')):
+        file.write_bytes(data)
+        ensure_database(file, schema)
+        assert on('', 'ovsdb-tool', 'db-name', file).strip() == name
 
 
 run_tests(globals(), sys.argv[1:])

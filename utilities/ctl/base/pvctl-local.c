@@ -290,7 +290,11 @@ serve_file(const char *socket, char *file, const char *schema)
 {
     struct ds output = DS_EMPTY_INITIALIZER;
     char *problem = NULL;
+    struct stat s;
 
+    if (!lstat(file, &s) && S_ISREG(s.st_mode) && !s.st_size) {
+        unlink(file);           /* As a full disk leaves it. */
+    }
     if (access(file, F_OK)) {
         problem = RUN_TOOL(&output, "ovsdb-tool", "create", file, schema);
     } else if ((problem = RUN_TOOL(&output, "ovsdb-tool", "db-is-standalone",

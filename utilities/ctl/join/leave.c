@@ -230,7 +230,7 @@ change(struct leave *l)
 
     bool done = join_report(l->has_agent
                             ? join_host_await_alone()
-                            : state_file_write(STATE_FILE_HOST, NULL));
+                            : state_file_remove(STATE_FILE_HOST));
     done = join_report(join_host_remove_defined(l->has_db ? l->db.id : NULL))
            && done;
     join_say("Host %s has left the cluster at %s.", l->name, l->remote);

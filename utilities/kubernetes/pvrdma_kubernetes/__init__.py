@@ -78,6 +78,18 @@ def replace_file(path: Path, data: bytes, mode: int = 0o644) -> None:
     new.replace(path)
 
 
+def ensure_database(file: Path, schema: Path) -> None:
+    """Also replaces a file without a whole schema, as a full disk leaves it.
+    The agents and the plugin write all of a database's rows again."""
+    if file.exists() and subprocess.run(
+            ['ovsdb-tool', 'db-name', file], stdout=subprocess.DEVNULL,
+            check=False).returncode == 1:
+        log.warning('%s is no database; making it anew', file)
+        file.replace(file.with_suffix('.damaged'))
+    if not file.exists():
+        run('ovsdb-tool', 'create', file, schema)
+
+
 def start_thread(work: Callable[[], object]) -> None:
     """The process ends when work() does, and the kubelet restarts it."""
     def guarded() -> None:

@@ -10,7 +10,7 @@ import os
 import time
 from pathlib import Path
 
-from . import SCHEMAS, log, run
+from . import SCHEMAS, ensure_database, log, run
 from .agent import Agent, assign
 from .settings import KEY_FILES, KEYS, Settings, host_name
 
@@ -43,9 +43,8 @@ def run_ovsdb() -> None:
     load_or_sleep()
     await_end('ovsdb-server')
     OWNS_FILE.touch()
-    if not FILE.exists():
-        run('ovsdb-tool', 'create', FILE, SCHEMA)
-    elif run('ovsdb-tool', 'needs-conversion', FILE, SCHEMA).strip() == 'yes':
+    ensure_database(FILE, SCHEMA)
+    if run('ovsdb-tool', 'needs-conversion', FILE, SCHEMA).strip() == 'yes':
         run('ovsdb-tool', 'convert', FILE, SCHEMA)
     become('ovsdb-server', f'--remote=punix:{RUNDIR}/db.sock', str(FILE))
 

@@ -12,8 +12,8 @@ import threading
 import time
 from pathlib import Path
 
-from . import (SCHEMAS, TIMEOUT_S, Json, Problem, api, keys, log, run,
-               settings, start_thread)
+from . import (SCHEMAS, TIMEOUT_S, Json, Problem, api, ensure_database, keys,
+               log, run, settings, start_thread)
 
 SECRET = 'authority'
 FILE = Path('/run/openvswitch/pvrdma.db')
@@ -42,8 +42,7 @@ def get_authority(may_make: bool = False) -> keys.Authority:
 
 def start_server() -> None:
     keys.save(*get_authority(may_make=True).issue('ovs-pvrdma database'))
-    if not FILE.exists():
-        run('ovsdb-tool', 'create', FILE, SCHEMAS / 'pvrdma.ovsschema')
+    ensure_database(FILE, SCHEMAS / 'pvrdma.ovsschema')
     SOCKET.unlink(missing_ok=True)
     key, certificate, authority = (settings.KEYS / name
                                    for name in settings.KEY_FILES)

@@ -25,6 +25,7 @@
 #include "agent/cluster/unused-rows.h"
 #include "agent/cluster/witness.h"
 #include "agent/config/host-config.h"
+#include "agent/config/state-writer.h"
 #include "agent/util/ticket.h"
 #include "common/heartbeat.h"
 #include "openvswitch/poll-loop.h"
@@ -439,11 +440,13 @@ follow_definitions(void)
     dirty = realise_run(changed) || dirty;
 }
 
-/* Is there a Global:cfg to be acknowledged whose definitions are realised? */
+/* Is there a Global:cfg to be acknowledged whose definitions are realised, and
+ * whose policy would survive a reboot? */
 static bool
 may_acknowledge(void)
 {
-    return acted_cfg != seen_cfg && !unread && !realise_is_busy();
+    return acted_cfg != seen_cfg && !unread && !realise_is_busy()
+           && !state_writer_is_behind();
 }
 
 static void

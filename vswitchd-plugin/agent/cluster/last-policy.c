@@ -16,6 +16,7 @@
 #include "agent/config/audit.h"
 #include "agent/config/complaints.h"
 #include "agent/config/host-config.h"
+#include "agent/config/state-writer.h"
 #include "agent/port/port.h"
 #include "common/appctl.h"
 #include "common/ovs-compat.h"
@@ -43,7 +44,6 @@ static const char hold_reason[] =
 
 static struct json *state;      /* As in the file, valid; NULL: no policy. */
 static struct sset switches = SSET_INITIALIZER(&switches);  /* Of 'state'. */
-static bool unsaved;            /* Does the file differ from 'state'? */
 
 static bool configured;         /* Has last_policy_configure() been called? */
 static bool has_remote;         /* Is external_ids:pvrdma-remote set? */
@@ -164,8 +164,8 @@ leave(void)
          "database that it had, so that database's %"PRIuSIZE" restrictions "
          "are lifted; external_ids:pvrdma-remote joins a cluster", n);
     drop_state();
+    state_writer_put(STATE_FILE_POLICY, NULL);
     complaints_begin(COMPLAINTS_CLUSTER);
-    complaints_add(NULL, NULL, state_file_write(STATE_FILE_POLICY, NULL));
     complaints_end();
 }
 
@@ -297,17 +297,8 @@ note_switches(void)
 static void
 save(struct json *new_state)
 {
-    if (unsaved || !state || !json_equal(state, new_state)) {
-        char *problem = state_file_write(STATE_FILE_POLICY, new_state);
-
-        unsaved = problem;
-        if (problem) {
-            complaints_add(NULL, NULL, xasprintf(
-                "%s; after a restart this host needs the cluster database to "
-                "make connections: make room, or mend the directory",
-                problem));
-        }
-        free(problem);
+    if (!state || !json_equal(state, new_state)) {
+        state_writer_put(STATE_FILE_POLICY, new_state);
     }
     json_destroy(state);
     state = new_state;

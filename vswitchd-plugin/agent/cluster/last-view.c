@@ -11,6 +11,7 @@
 
 #include "agent/cluster/grace-period.h"
 #include "agent/cluster/remote-ports.h"
+#include "agent/config/state-writer.h"
 #include "common/ovs-compat.h"
 #include "common/state-file.h"
 #include "openvswitch/poll-loop.h"
@@ -191,14 +192,9 @@ save(const struct ovsdb_idl *idl)
         json_object_put(json, tables[i]->name, encode_table(idl, tables[i]));
     }
 
-    /* last-policy.c complains of a directory that cannot be written. */
-    char *problem = state_file_write(STATE_FILE_VIEW, json);
-    if (problem) {
-        VLOG_INFO_ONCE("%s", problem);
-    }
-    written = !problem;
+    state_writer_put(STATE_FILE_VIEW, json);
+    written = true;
     written_hash = hash;
-    free(problem);
     json_destroy(json);
 }
 

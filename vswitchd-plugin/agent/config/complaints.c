@@ -23,6 +23,7 @@ VLOG_DEFINE_THIS_MODULE(pvrdma_config);
 /* Each maps a subject, as make_subject() names it, to a "struct sset". */
 static struct shash complaints[N_COMPLAINT_SOURCES] = {
     SHASH_INITIALIZER(&complaints[0]), SHASH_INITIALIZER(&complaints[1]),
+    SHASH_INITIALIZER(&complaints[2]),
 };
 static struct shash previous = SHASH_INITIALIZER(&previous);
 static struct shash *current;   /* Between begin and end. */

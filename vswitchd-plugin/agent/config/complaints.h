@@ -24,6 +24,7 @@ struct json;
 enum complaint_source {
     COMPLAINTS_LOCAL,           /* The Open_vSwitch database. */
     COMPLAINTS_CLUSTER,         /* The Pvrdma database. */
+    COMPLAINTS_DISK,            /* The state files. */
     N_COMPLAINT_SOURCES
 };
 

@@ -10,6 +10,7 @@
 
 #include "agent/config/complaints.h"
 #include "agent/config/host-rows.h"
+#include "agent/config/state-writer.h"
 #include "common/state-file.h"
 #include "dirs.h"
 #include "openvswitch/vlog.h"
@@ -22,7 +23,6 @@ VLOG_DEFINE_THIS_MODULE(pvrdma_host_backup);
 static struct ovsdb_idl *idl;
 static struct json *copy;       /* The file's object, or NULL. */
 static struct uuid source;      /* The root row that 'copy' was taken from. */
-static bool unsaved;            /* 'copy' has yet to be written to the file. */
 static char *disuse;            /* Why the file was not restored, or NULL. */
 
 static char *hold;              /* Why the agent must wait, or NULL. */
@@ -196,16 +196,8 @@ host_backup_update(bool has_database)
                         json_integer_create(STATE_FILE_HOST_VERSION));
         json_object_put_format(json, "database", UUID_FMT, UUID_ARGS(&source));
     }
-    if (unsaved || (json && copy ? !json_equal(json, copy) : json != copy)) {
-        char *problem = state_file_write(STATE_FILE_HOST, json);
-
-        unsaved = problem;
-        if (problem) {
-            complaints_add(NULL, NULL, xasprintf(
-                "%s; this host would lose its settings with its conf.db: make "
-                "room, or mend the directory", problem));
-        }
-        free(problem);
+    if (json && copy ? !json_equal(json, copy) : json != copy) {
+        state_writer_put(STATE_FILE_HOST, json);
     }
     json_destroy(copy);
     copy = json;

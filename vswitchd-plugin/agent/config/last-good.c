@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "agent/config/complaints.h"
+#include "agent/config/state-writer.h"
 #include "common/definition.h"
 #include "common/port-options.h"
 #include "common/roce-options.h"
@@ -29,7 +30,7 @@ VLOG_DEFINE_THIS_MODULE(pvrdma_last_good);
 
 static struct shash entries = SHASH_INITIALIZER(&entries);  /* By name. */
 static struct json *records;    /* The file's object; NULL until it is read. */
-static bool unsaved;            /* Did the last write fail? */
+static bool unsaved;            /* Could the file not be used? */
 
 static bool
 is_port(const struct ovsrec_interface *iface)
@@ -236,15 +237,8 @@ static void
 save(struct json *new_records)
 {
     if (unsaved || !json_equal(records, new_records)) {
-        char *problem = state_file_write(STATE_FILE_OPTIONS, new_records);
-
-        unsaved = problem;
-        if (problem) {
-            complaints_add(NULL, NULL, xasprintf(
-                "%s; a port with a wrong option will be down after a "
-                "restart: make room, or mend the directory", problem));
-        }
-        free(problem);
+        state_writer_put(STATE_FILE_OPTIONS, new_records);
+        unsaved = false;
     }
     json_destroy(records);
     records = new_records;
