@@ -121,7 +121,7 @@ follow_switch(void)
     if (remote && strstr(remote, "ssl:") && !stream_ssl_is_configured()
         && !pvctl_local_use_keys()) {
         ctl_fatal("this host's switch is one of the cluster at %s, and "
-                  "\"ovs-vsctl get-ssl\" names no keys that you may read: run "
+                  "its settings name no keys that you may read: run "
                   "pvrdma-ctl as root or on one of the cluster's servers, or "
                   "give --private-key, --certificate and --ca-cert", remote);
     }

@@ -62,6 +62,7 @@ libpvrdma_settings_la_SOURCES = \
 	vswitchd-plugin/common/source-address.h \
 	vswitchd-plugin/common/sinks.c \
 	vswitchd-plugin/common/sinks.h \
+	vswitchd-plugin/common/host-keys.h \
 	vswitchd-plugin/common/state-file.c \
 	vswitchd-plugin/common/state-file.h \
 	vswitchd-plugin/common/uplink-device.c \

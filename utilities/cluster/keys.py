@@ -5,6 +5,7 @@
 Each host makes its private key itself, and sends a request.  The authority
 keeps each certificate under the host's system-id, and signs no second key for
 that id.  So neither a cloned host nor a lying one gets another's identity."""
+import base64
 import json
 import os
 import re
@@ -49,11 +50,17 @@ mkdir -p "$dir"; cd "$dir"
 DESCRIBE = f"""get='ovs-vsctl --timeout=30 --if-exists get'
 id=$($get Open_vSwitch . external_ids:system-id)
 echo "system-id $id"
-used=$($get SSL . certificate | tr -d '"')
+used=$($get Open_vSwitch . external_ids:pvrdma-certificate | tr -d '"')
+case $used/$($get Open_vSwitch . external_ids:pvrdma-remote) in
+/ssl:* | /?ssl:*) used=$($get SSL . certificate | tr -d '"')
+esac
 [ -z "$used" ] || [ "$used" -ef cert.pem ] || echo "other-keys $used"
 [ ! -e ca.pem ] || cat ca.pem
 [ -s key.pem ] || {NEW_KEY} -out key.pem
 openssl req -new -key key.pem -passin pass: -subj /CN=host
+"""
+REKEY = f"""{NEW_KEY} -out key.pem.new; sync key.pem.new
+openssl req -new -key key.pem.new -subj /CN=host
 """
 INSTALL = """store() {{ printf %s "$2" >$1.new; sync $1.new; mv $1.new $1; }}
 [ -s ca.pem ] || store ca.pem {authority}
@@ -114,9 +121,9 @@ def ask(destination: str) -> Host:
     trusted = find_pem('CERTIFICATE', text)
     request = ''.join(find_pem('CERTIFICATE REQUEST', text)[:1])
     if other_keys:
-        raise Error(f'{name} has keys already ({other_keys!r}), which OVN may '
-                    'use too; give all hosts and servers keys of their '
-                    'authority')
+        raise Error(f'{name} has keys already ({other_keys!r}), with which it '
+                    'joined its cluster; renew them at their authority, or '
+                    'run "pvrdma-ctl host-leave" there first')
     if trusted and read_authority() not in trusted:
         raise Error(f'{name} has keys of another authority; give this command '
                     "on that authority's machine, or move ca.pem out of "
@@ -135,6 +142,13 @@ def record_of(host: Host) -> Path:
     return AUTHORITY / 'hosts' / (quote(host.system_id, safe='') + '.pem')
 
 
+def has_key(record: Path, host: Host) -> bool:
+    """A certificate contains the bytes of its public key."""
+    key, certificate = (base64.b64decode(re.sub('-----.*', '', pem))
+                        for pem in (host.public_key, record.read_text()))
+    return key in certificate
+
+
 def check_identity(host: Host, first: Host) -> None:
     """'first' is this command's first host with that system-id."""
     record = record_of(host)
@@ -142,8 +156,7 @@ def check_identity(host: Host, first: Host) -> None:
                f'{host.system_id} too; give a cloned host an id of its own')
     if host.public_key != first.public_key:
         raise Error(problem)
-    if record.exists() and host.public_key != output(
-            'openssl', 'x509', '-noout', '-pubkey', '-in', record):
+    if record.exists() and not has_key(record, host):
         raise Error(f'{problem}, or delete {record} if the host has a new key')
 
 
@@ -178,11 +191,18 @@ def make_authority() -> None:
 
 def issue(host: Host) -> None:
     folder = AUTHORITY.absolute()
-    certificate = sign(host.request, host.system_id, '-keyfile',
+    request, install = host.request, INSTALL
+    if any(record != record_of(host) and has_key(record, host)
+           for record in AUTHORITY.glob('hosts/*.pem')):
+        print(f'{label(host.destination)} gets a new private key, because '
+              'its old one was signed for another system-id too.')
+        request = run_on(host.destination, REKEY)
+        install += 'mv key.pem.new key.pem\n'
+    certificate = sign(request, host.system_id, '-keyfile',
                        folder / 'key.pem', '-cert', folder / 'ca.pem',
                        '-extensions', 'host', '-days', HOST_DAYS)
     replace_file(record_of(host), certificate.encode())
-    run_on(host.destination, INSTALL.format(
+    run_on(host.destination, install.format(
         authority=shlex.quote(read_authority()),
         certificate=shlex.quote(certificate)))
     print(f'Made the keys of {label(host.destination)}, for the system-id '

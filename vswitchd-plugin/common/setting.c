@@ -245,6 +245,12 @@ check_port_range(const char *s)
     return setting_parse_port_range(s, &(uint16_t) { 0 }, &(uint16_t) { 0 });
 }
 
+char *
+setting_check_key_file(const char *s)
+{
+    return s[0] == '/' ? NULL : xstrdup("must be an absolute path");
+}
+
 struct setting {
     const char *name;           /* The key without PREFIX. */
     const char *table;          /* Where it is read. */
@@ -270,6 +276,9 @@ static const struct setting settings[] = {
     { "allow-options", "Open_vSwitch", "external_ids",
       definition_check_allowed },
     { "datapath-type", "Open_vSwitch", "external_ids", NULL },
+    { "private-key", "Open_vSwitch", "external_ids", setting_check_key_file },
+    { "certificate", "Open_vSwitch", "external_ids", setting_check_key_file },
+    { "ca-cert", "Open_vSwitch", "external_ids", setting_check_key_file },
     { "joined", "Open_vSwitch", "external_ids", NULL },
     { "vm-user", "Open_vSwitch", "external_ids", NULL },
     { "domain", "Pvrdma Port", "external_ids", NULL },  /* Of vm-attach. */
@@ -329,7 +338,9 @@ lacks_prefix(const struct setting_place *place, const char *key)
     bool found = false;
 
     for (size_t i = 0; i < ARRAY_SIZE(settings) && !found; i++) {
-        found = is_unprefixed(place, key, settings[i].name);
+        /* Open vSwitch's IPsec has the same names for its own keys. */
+        found = (settings[i].check != setting_check_key_file
+                 && is_unprefixed(place, key, settings[i].name));
     }
     for (size_t i = 0; port_option_name(i) && !found; i++) {
         found = is_unprefixed(place, key, port_option_name(i));

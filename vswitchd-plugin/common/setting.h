@@ -49,6 +49,7 @@ enum setting_choice { SETTING_AUTO, SETTING_FALSE, SETTING_TRUE };
 char *setting_parse_choice(const char *, enum setting_choice *);
 char *setting_parse_port_range(const char *, uint16_t *firstp,
                                uint16_t *lastp);
+char *setting_check_key_file(const char *);
 char *setting_parse_path(const char *, const char **namep);
 char *setting_parse_native(const char *, bool *anyp);
 char *setting_parse_peer(const char *, char **cleanp);

@@ -73,7 +73,7 @@ def test_database():
     assert not problems()
     outage(good[len("tcp:"):], "tcp:IP:PORT")
     outage(good.rpartition(":")[0] + ":1", "no server listens")
-    outage("ssl" + good[len("tcp"):], "set-ssl")
+    outage("ssl" + good[len("tcp"):], "pvrdma-private-key")
     outage("unix:%s/db.sock" % rundir("h1"), "has no database Pvrdma")
     set_id("pvrdma-remote", good)
     wait_for("no problem", lambda: not problems())

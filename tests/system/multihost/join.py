@@ -285,7 +285,8 @@ def test_keys():
 
     # A server's own socket has an operator's rights.
     ctl('h1', JOIN + keys('h1'), 'ssl:10.1.0.1:6646', 'is a member of dvs0')
-    refused('h1', (JOIN + keys('h2'), 'OVN', 'set-ssl'))
+    refused('h1', (JOIN + keys('h2'), 'has other keys', 'pvrdma-ca-cert'))
+    assert not vsctl('get-ssl')
 
 
 def obey(said):
@@ -323,6 +324,14 @@ def test_interrupted():
     ctl('h1', 'init')
 
 
+def join_as_released(host):
+    """Moves the keys to where host-join of 0.7.0 puts them."""
+    names = 'pvrdma-private-key pvrdma-certificate pvrdma-ca-cert'
+    files = ' '.join(setting(host, name) for name in names.split())
+    vsctl(f'remove Open_vSwitch . external_ids {names} -- set-ssl {files} -- '
+          'set SSL . external_ids:pvrdma-joined=keys', host=host)
+
+
 def test_shared():
     """Name and keys stay if the host had them, or if OVN uses them now."""
     vsctl('set Open_vSwitch . external_ids:system-id=h2 -- set-ssl '
@@ -334,6 +343,7 @@ def test_shared():
     ctl('h2', f'--db={SERVER} host-leave')
     assert state('h2') == before
 
+    join_as_released('h1')
     vsctl('set Open_vSwitch . external_ids:ovn-remote=ssl:10.1.0.1:6642')
     ctl('h1', 'host-leave')
     assert setting('h1', 'system-id') == 'h1' and name_file('h1').exists()
@@ -371,7 +381,8 @@ def settings():
         'ingress_policing_rate'), [
             setting('h2', key) for key in (
                 'system-id', 'pvrdma-remote', 'pvrdma-encap-ip',
-                'pvrdma-joined', 'pvrdma-allow-options')]
+                'pvrdma-joined', 'pvrdma-allow-options', 'pvrdma-private-key',
+                'pvrdma-certificate', 'pvrdma-ca-cert')]
 
 
 def wait_said(words, *command):

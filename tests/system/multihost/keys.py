@@ -8,6 +8,7 @@ Runs in a bare sandbox with three packaged hosts, where "on" stands for ssh.
 Each test starts where the one before it ends.
 """
 import os
+import re
 import shutil
 import sys
 import time
@@ -15,7 +16,8 @@ import time
 sys.dont_write_bytecode = True
 from commands import attempt, on, run_tests, vsctl  # noqa: E402
 from ctl import howto_blocks                    # noqa: E402
-from join import PLAIN, SANDBOX, ctl            # noqa: E402
+from far import restart                         # noqa: E402
+from join import PLAIN, SANDBOX, ctl, join_as_released, setting  # noqa: E402
 from verbs_peer import Peer, connect, talk      # noqa: E402
 
 
@@ -118,12 +120,46 @@ def test_refusals():
                   'subject=', 'CN=../a/O=b+c']
     assert len(list(file_of('h1', 'authority/hosts').iterdir())) == 3
 
+    # A clone does not keep its original's private key.
     set_id('h3', 'h3')
-    cluster('keys h3')
+    shutil.copy(file_of('h2', 'key.pem'), file_of('h3', 'key.pem'))
+    cluster('keys h3', 'new private key')
+    assert len({file_of(host, 'key.pem').read_text()
+                for host in ('h2', 'h3')}) == 2
+
+
+def test_other_daemons():
     on('h3', 'ovs-vsctl', 'set-ssl', *(
-        shutil.copy(file_of('h3', name), SANDBOX)
+        shutil.copy(file_of('h1', name), SANDBOX)
         for name in ('key.pem', 'cert.pem', 'ca.pem')))
+    theirs = vsctl('get-ssl', host='h3')
+    for host in 'h2', 'h3':
+        vsctl('set Open_vSwitch . external_ids:ovn-remote=ssl:10.1.0.9:6642 '
+              'other_config:private_key=/ipsec other_config:ca_cert=/ipsec '
+              'other_config:certificate=/ipsec', host=host)
+    cluster('keys h3')
+    assert 'ovn-controller' not in ctl('h3', 'host-join ssl:10.1.0.1')
+    assert vsctl('get-ssl', host='h3') == theirs
+    ctl('h3', 'host-leave')
+    assert vsctl('get-ssl', host='h3') == theirs
+    assert not setting('h3', 'pvrdma-certificate')
+    vsctl('set Open_vSwitch . external_ids:pvrdma-remote=ssl:10.1.0.3:6646',
+          host='h3')
     cluster('keys h3', 'has keys already', status=1)
+
+    assert not vsctl('get-ssl', host='h2')
+    join_as_released('h2')
+    restart('h2', 'ovs-pvrdmad')
+    cluster('keys h2')
+    ctl('h1', 'sync')
+    ctl('h2', 'show', 'dvs0')
+    remedy = re.search('ovn-controller takes them.* run "(.*)"',
+                       ctl('h2', 'doctor'))[1]
+    vsctl('set Open_vSwitch . external_ids:pvrdma-ca-cert=ca.pem', host='h2')
+    ctl('h2', 'doctor', 'count only together', 'absolute path', status=1)
+    on('h2', 'sh', '-c', remedy)
+    assert 'ovn-controller' not in ctl('h2', 'doctor')
+    assert not vsctl('get-ssl', host='h2')
     cluster('stop')
 
 

@@ -20,6 +20,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "common/host-keys.h"
 #include "common/ovs-compat.h"
 #include "daemon.h"
 #include "dirs.h"
@@ -462,14 +463,25 @@ pvctl_local_get_remote(void)
     return get_from_switch("Open_vSwitch", "external_ids:pvrdma-remote");
 }
 
-/* Takes the keys that "ovs-vsctl set-ssl" gave to this host's switch.  Returns
- * false if it has none, or this user may not read them. */
+/* Takes this host's keys.  Returns false if it has none, or this user may not
+ * read them. */
 bool
 pvctl_local_use_keys(void)
 {
-    char *key = get_from_switch("SSL", "private_key");
-    char *cert = get_from_switch("SSL", "certificate");
-    char *ca_cert = get_from_switch("SSL", "ca_cert");
+    const char *root = "Open_vSwitch";
+    char *key = get_from_switch(root, "external_ids:" HOST_KEYS_PRIVATE_KEY);
+    char *cert = get_from_switch(root, "external_ids:" HOST_KEYS_CERTIFICATE);
+    char *ca_cert = get_from_switch(root, "external_ids:" HOST_KEYS_CA_CERT);
+
+    if (!key || !key[0] || !cert || !cert[0] || !ca_cert || !ca_cert[0]) {
+        free(key);
+        free(cert);
+        free(ca_cert);
+        key = get_from_switch("SSL", "private_key");
+        cert = get_from_switch("SSL", "certificate");
+        ca_cert = get_from_switch("SSL", "ca_cert");
+    }
+
     bool readable = (key && !access(key, R_OK) && cert && !access(cert, R_OK)
                      && ca_cert && !access(ca_cert, R_OK));
 

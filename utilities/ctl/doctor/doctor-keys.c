@@ -2,7 +2,7 @@
  * Copyright (c) 2026 The ovs-pvrdma authors.
  */
 
-/* The doctor's checks of the keys that "ovs-vsctl set-ssl" names. */
+/* The doctor's checks of the host's keys. */
 
 #include <config.h>
 
@@ -20,14 +20,15 @@
 #endif
 
 #include "common/expiry.h"
+#include "common/host-keys.h"
 #include "ctl/base/probe.h"
 #include "stream-ssl.h"
 #include "util.h"
 
-#define SET_SSL "ovs-vsctl set-ssl KEY CERTIFICATE CA-CERTIFICATE"
+#define SET_KEYS "name the files in " HOST_KEYS_SETTINGS
 #define NEW_KEY                                                         \
     "run \"pvrdma-cluster keys HOST\" where the authority is, or make " \
-    "a key for this host's name with ovs-pki, then " SET_SSL
+    "a key for this host's name with ovs-pki, then " SET_KEYS
 
 #ifdef HAVE_OPENSSL
 /* Returns why the CA in 'ca_file' does not vouch for 'cert' now, or NULL. */
@@ -131,12 +132,12 @@ check_contents(struct doctor *doctor, const char *key_file,
                                                no_passphrase) : NULL);
 
     if (!key || !cert) {
-        doctor_report(doctor, DOCTOR_FAIL, "keys", SET_SSL,
+        doctor_report(doctor, DOCTOR_FAIL, "keys", SET_KEYS,
                       "%s holds no %s in PEM format",
                       key ? cert_file : key_file,
                       key ? "certificate" : "unencrypted private key");
     } else if (X509_check_private_key(cert, key) != 1) {
-        doctor_report(doctor, DOCTOR_FAIL, "keys", SET_SSL,
+        doctor_report(doctor, DOCTOR_FAIL, "keys", SET_KEYS,
                       "%s is not the key of %s", key_file, cert_file);
     } else {
         check_certificate(doctor, cert, cert_file, ca_file);
@@ -180,17 +181,36 @@ check_file(struct doctor *doctor, const char *file)
         if (S_ISREG(st.st_mode)) {
             return true;
         }
-        doctor_report(doctor, DOCTOR_FAIL, "keys", SET_SSL,
+        doctor_report(doctor, DOCTOR_FAIL, "keys", SET_KEYS,
                       "%s is not a regular file", file);
     } else if (errno == EACCES) {
         doctor->keys_closed = true;
         doctor_report(doctor, DOCTOR_SKIP, "keys", "run this command as root",
                       "%s is closed to this user", file);
     } else {
-        doctor_report(doctor, DOCTOR_FAIL, "keys", SET_SSL, "%s: %s", file,
+        doctor_report(doctor, DOCTOR_FAIL, "keys", SET_KEYS, "%s: %s", file,
                       ovs_strerror(errno));
     }
     return false;
+}
+
+/* OVN may have been given the same keys on purpose, so this is a warning. */
+static void
+report_ovn(struct doctor *doctor)
+{
+    const struct doctor_keys *keys = &doctor->keys;
+    char *remedy = xasprintf(
+        "unless OVN is meant to use them, run \"ovs-vsctl del-ssl -- set "
+        "Open_vSwitch . external_ids:" HOST_KEYS_PRIVATE_KEY "=%s "
+        "external_ids:" HOST_KEYS_CERTIFICATE "=%s external_ids:"
+        HOST_KEYS_CA_CERT "=%s\", and restart ovn-controller",
+        keys->private_key, keys->certificate, keys->ca_cert);
+
+    doctor_report(doctor, DOCTOR_WARN, "keys", remedy,
+                  "this cluster's keys are in table SSL, so ovn-controller "
+                  "takes them in place of its own, and may be refused at its "
+                  "next connection");
+    free(remedy);
 }
 
 /* Checks the host's keys, and adopts them for the probes that follow unless
@@ -198,30 +218,33 @@ check_file(struct doctor *doctor, const char *file)
 void
 doctor_check_keys(struct doctor *doctor)
 {
-    const char *key = probe_get_string(doctor->ssl, "private_key");
-    const char *cert = probe_get_string(doctor->ssl, "certificate");
-    const char *ca = probe_get_string(doctor->ssl, "ca_cert");
+    const char *key = doctor->keys.private_key;
+    const char *cert = doctor->keys.certificate;
+    const char *ca = doctor->keys.ca_cert;
 
+    if (doctor->keys_reach_ovn) {
+        report_ovn(doctor);
+    }
     if (!doctor->host) {
         doctor_report(doctor, DOCTOR_SKIP, "keys", NULL,
                       "unknown without ovsdb-server");
     } else if (!doctor->remote[0] && !doctor->encap_ip[0]) {
         doctor_report(doctor, DOCTOR_OK, "keys", NULL,
                       "a host outside a cluster needs none");
-    } else if (doctor->ssl) {
+    } else if (key) {
         if (check_file(doctor, key) && check_file(doctor, cert)
             && check_file(doctor, ca)) {
             check_contents(doctor, key, cert, ca);
         }
     } else if (!strcasestr(doctor->remote, "ssl:")) {
-        doctor_report(doctor, DOCTOR_WARN, "keys", SET_SSL,
+        doctor_report(doctor, DOCTOR_WARN, "keys", SET_KEYS,
                       "there are none, so hosts are not authenticated");
     } else if (probe_get(doctor->health, "database_connected", JSON_TRUE)) {
         doctor->keys_closed = true;
         doctor_report(doctor, DOCTOR_SKIP, "keys", NULL,
                       "the agent has its keys from its command line");
     } else {
-        doctor_report(doctor, DOCTOR_FAIL, "keys", SET_SSL,
+        doctor_report(doctor, DOCTOR_FAIL, "keys", SET_KEYS,
                       "there are none, but the database needs them");
     }
 }

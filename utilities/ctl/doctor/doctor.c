@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "common/escape.h"
+#include "common/host-keys.h"
 #include "common/host-names.h"
 #include "common/ovs-compat.h"
 #include "ctl/base/probe.h"
@@ -33,7 +34,8 @@
 static const char config_query[] =
     "[\"Open_vSwitch\""
     SELECT("Open_vSwitch", "", "\"external_ids\"")
-    SELECT("SSL", "", "\"private_key\",\"certificate\",\"ca_cert\"")
+    SELECT("SSL", "", "\"private_key\",\"certificate\",\"ca_cert\","
+           "\"external_ids\"")
     SELECT("Interface", "[\"type\",\"==\",\"pvrdma\"]", "\"name\",\"error\"")
     "]";
 
@@ -109,6 +111,38 @@ get_from_map(const struct json *row, const char *column, const char *key)
     return "";
 }
 
+/* Finds the keys of a host with the rows 'root' of table Open_vSwitch and
+ * 'ssl' of table SSL, which may be NULL.  Returns whether 'root' has them. */
+bool
+doctor_find_keys(const struct json *root, const struct json *ssl,
+                 struct doctor_keys *keys)
+{
+    *keys = (struct doctor_keys) {
+        get_from_map(root, "external_ids", HOST_KEYS_PRIVATE_KEY),
+        get_from_map(root, "external_ids", HOST_KEYS_CERTIFICATE),
+        get_from_map(root, "external_ids", HOST_KEYS_CA_CERT),
+    };
+    if (keys->private_key[0] && keys->certificate[0] && keys->ca_cert[0]) {
+        return true;
+    }
+    keys->private_key = ssl ? probe_get_string(ssl, "private_key") : NULL;
+    keys->certificate = ssl ? probe_get_string(ssl, "certificate") : NULL;
+    keys->ca_cert = ssl ? probe_get_string(ssl, "ca_cert") : NULL;
+    return false;
+}
+
+/* Up to release 0.7.0, "host-join" and the manual put our keys into 'ssl'. */
+static void
+read_keys(struct doctor *doctor, const struct json *root,
+          const struct json *ssl)
+{
+    doctor_find_keys(root, ssl, &doctor->keys);
+    doctor->keys_reach_ovn = (
+        strstr(get_from_map(root, "external_ids", "ovn-remote"), "ssl:")
+        && (get_from_map(ssl, "external_ids", "pvrdma-joined")[0]
+            || strstr(probe_get_string(ssl, "ca_cert"), "/pvrdma/ca.pem")));
+}
+
 static void
 read_config(struct doctor *doctor, const struct probe *probe)
 {
@@ -129,7 +163,7 @@ read_config(struct doctor *doctor, const struct probe *probe)
     doctor->remote = get_from_map(row, "external_ids", "pvrdma-remote");
     doctor->encap_ip = get_from_map(row, "external_ids", "pvrdma-encap-ip");
     doctor->in_pod = get_from_map(row, "external_ids", "kubernetes-node")[0];
-    doctor->ssl = probe_get_element(probe_get_rows(probe, 1), 0);
+    read_keys(doctor, row, probe_get_element(probe_get_rows(probe, 1), 0));
     doctor->interfaces = probe_get_rows(probe, 2);
 }
 

@@ -39,6 +39,13 @@ enum doctor_status {
 #define DOCTOR_RENEW_SERVER \
     "issue a new one and restart the server, or correct the clock"
 
+/* The files of a host's keys, or three null pointers. */
+struct doctor_keys {
+    const char *private_key;
+    const char *certificate;
+    const char *ca_cert;
+};
+
 struct doctor {
     /* From the command line. */
     const char *port;           /* The only port to check, or NULL. */
@@ -51,7 +58,8 @@ struct doctor {
     char *host;                 /* This host's name. */
     const char *remote;         /* external_ids:pvrdma-remote, or "". */
     const char *encap_ip;       /* external_ids:pvrdma-encap-ip, or "". */
-    const struct json *ssl;     /* The row of table SSL, if there is one. */
+    struct doctor_keys keys;    /* Those that the agent uses. */
+    bool keys_reach_ovn;        /* Ours are in table SSL, and OVN uses TLS. */
     const struct json *interfaces;      /* Rows of type pvrdma. */
     bool in_pod;                /* The manifest for Kubernetes runs the agent,
                                  * and no ovs-vswitchd. */
@@ -82,6 +90,8 @@ void doctor_report(struct doctor *, enum doctor_status, const char *check,
                    const char *remedy, const char *format, ...)
     OVS_PRINTF_FORMAT(5, 6);
 
+bool doctor_find_keys(const struct json *root, const struct json *ssl,
+                      struct doctor_keys *);
 void doctor_check_keys(struct doctor *);
 char *doctor_read_common_name(const char *certificate);
 bool doctor_check_expiry(struct doctor *, const struct expiry_chain *,

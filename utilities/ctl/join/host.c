@@ -15,6 +15,7 @@
 #include <unistd.h>
 
 #include "common/definition.h"
+#include "common/host-keys.h"
 #include "common/ovs-compat.h"
 #include "common/value.h"
 #include "ctl/base/pvctl-options.h"
@@ -147,6 +148,7 @@ join_host_read(struct join_host *host)
     sset_from_delimited_string(&host->added,
                                smap_get_def(&host->ids, JOIN_ADDED, ""), " ");
     host->ssl = probe_get_element(probe_get_rows(&host->config, KEYS), 0);
+    host->has_own_keys = doctor_find_keys(root, host->ssl, &host->keys);
 
     /* An agent that has just started has no instance yet. */
     long long int deadline = time_msec() + join_get_timeout_ms();
@@ -238,7 +240,7 @@ join_host_has_ovn(const struct join_host *host)
     return false;
 }
 
-/* May OVN, a controller or a manager use the host's keys? */
+/* May OVN, a controller or a manager use the keys in table SSL? */
 bool
 join_host_shares_keys(const struct join_host *host)
 {
@@ -336,29 +338,15 @@ commit(struct ds *params)
     return error;
 }
 
-static void
-put_keys(struct ds *ds)
-{
-    ds_put_cstr(ds, ",{\"op\":\"insert\",\"table\":\"SSL\",\"uuid-name\":"
-                "\"keys\",\"row\":{\"private_key\":");
-    json_string_escape(pvctl_options.private_key, ds);
-    ds_put_cstr(ds, ",\"certificate\":");
-    json_string_escape(pvctl_options.certificate, ds);
-    ds_put_cstr(ds, ",\"ca_cert\":");
-    json_string_escape(pvctl_options.ca_cert, ds);
-    ds_put_cstr(ds, ",\"external_ids\":[\"map\",[[\"" JOIN_ADDED "\","
-                "\"keys\"]]]}}"
-                ON_ROOT("update") "\"row\":{\"ssl\":[\"named-uuid\","
-                "\"keys\"]}}");
-}
-
-/* Makes the host's JOIN_* settings those in 'ids', and changes its 'keys', in
- * one transaction. */
+/* Makes the host's JOIN_* and HOST_KEYS_* settings those in 'ids'.  With
+ * 'clears_ssl', the same transaction empties table SSL. */
 char *
-join_host_store(const struct smap *ids, enum join_keys keys)
+join_host_store(const struct smap *ids, bool clears_ssl)
 {
-    static const char *const names[] = { JOIN_NAME, JOIN_REMOTE, JOIN_IP,
-                                         JOIN_ADDED };
+    static const char *const names[] = {
+        JOIN_NAME, JOIN_REMOTE, JOIN_IP, JOIN_ADDED,
+        HOST_KEYS_PRIVATE_KEY, HOST_KEYS_CERTIFICATE, HOST_KEYS_CA_CERT,
+    };
     struct ds ds = DS_EMPTY_INITIALIZER;
 
     ds_put_cstr(&ds, "[\"Open_vSwitch\"");
@@ -375,9 +363,7 @@ join_host_store(const struct smap *ids, enum join_keys keys)
         }
         ds_put_cstr(&ds, "]}");
     }
-    if (keys == JOIN_KEYS_SET) {
-        put_keys(&ds);
-    } else if (keys == JOIN_KEYS_REMOVE) {
+    if (clears_ssl) {
         ds_put_cstr(&ds, ON_ROOT("update") "\"row\":{\"ssl\":[\"set\",[]]}}");
     }
 

@@ -14,6 +14,7 @@
 
 #include "compiler.h"
 #include "ctl/base/probe.h"
+#include "ctl/doctor/doctor.h"
 #include "smap.h"
 #include "sset.h"
 #include "svec.h"
@@ -25,8 +26,9 @@ struct shash;
 #define JOIN_REMOTE "pvrdma-remote"
 #define JOIN_IP "pvrdma-encap-ip"
 /* Lists what "host-join" added and "host-leave" removes, with blanks between:
- * "system-id=NAME", "system-id.conf", "encap-ip", "switch=NAME".  In the
- * external_ids of table SSL it marks keys that "host-join" set. */
+ * "system-id=NAME", "system-id.conf", "encap-ip", "keys", "switch=NAME".  In
+ * the external_ids of table SSL it marks keys that "host-join" of release
+ * 0.7.0 or earlier has set. */
 #define JOIN_ADDED "pvrdma-joined"
 
 /* An operation that reads COLUMNS of all rows, after a comma. */
@@ -72,13 +74,9 @@ struct join_host {
     struct smap ids;            /* Open_vSwitch:external_ids. */
     struct sset added;          /* The words of JOIN_ADDED. */
     const struct json *ssl;     /* The row of table SSL, or NULL. */
+    struct doctor_keys keys;    /* Those that the agent uses. */
+    bool has_own_keys;          /* Does 'ids' name them, and not 'ssl'? */
     const char *instance;       /* The agent's Host:instance, or "". */
-};
-
-enum join_keys {
-    JOIN_KEYS_KEEP,
-    JOIN_KEYS_SET,              /* To those in pvctl_options. */
-    JOIN_KEYS_REMOVE,
 };
 
 void join_host_read(struct join_host *);
@@ -89,7 +87,7 @@ char *join_host_get_name_file(void);
 char *join_host_read_name_file(void);
 bool join_host_shares_keys(const struct join_host *);
 bool join_host_has_ovn(const struct join_host *);
-char *join_host_store(const struct smap *ids, enum join_keys);
+char *join_host_store(const struct smap *ids, bool clears_ssl);
 bool join_host_follows(const char *remote);
 char *join_host_await_alone(void);
 char *join_host_remove_defined(const char *database_id);

@@ -16,6 +16,7 @@
 #include <unistd.h>
 
 #include "agent/config/host-config.h"
+#include "common/host-keys.h"
 #include "common/value.h"
 #include "ctl/base/pvctl-options.h"
 #include "ctl/doctor/doctor.h"
@@ -32,6 +33,7 @@ struct join {
     struct svec servers;        /* Of the database, in their clean form. */
     const char *old_remote;     /* The host's pvrdma-remote, or "". */
     bool had_row;               /* Was the host in table Host? */
+    bool names_keys;            /* Has the command an option for keys? */
 
     /* What is to be. */
     char *name;                 /* The host's system-id. */
@@ -64,48 +66,71 @@ has_same_contents(const char *path_a, const char *path_b)
     return same;
 }
 
-/* Makes '*filep', the value of 'option' or NULL, the file that the host is to
- * have in 'column' of table SSL. */
-static void
-choose_key_file(const struct join *j, const char **filep, const char *option,
-                const char *column)
+/* Checks 'file', the value of 'option' or NULL.  Returns whether it differs
+ * from the file 'old' that the host has, which may be NULL too. */
+static bool
+is_new_file(const char *option, const char *file, const char *old)
 {
-    const char *own = probe_get_string(j->host.ssl, column);
     struct stat st;
 
-    if (*filep && (stat(*filep, &st) || access(*filep, R_OK))) {
+    if (file && (stat(file, &st) || access(file, R_OK))) {
         ctl_fatal("--%s=%s: %s; name a file that root can read", option,
-                  *filep, ovs_strerror(errno));
-    } else if (*filep && !S_ISREG(st.st_mode)) {
-        ctl_fatal("--%s=%s is not a regular file; name one", option, *filep);
+                  file, ovs_strerror(errno));
+    } else if (file && !S_ISREG(st.st_mode)) {
+        ctl_fatal("--%s=%s is not a regular file; name one", option, file);
     }
-    if (!j->host.ssl) {
-        if (!*filep) {
-            ctl_fatal("--%s is missing; give --private-key, --certificate "
-                      "and --ca-cert", option);
-        }
-        *filep = abs_file_name(NULL, *filep);   /* Kept for good. */
-    } else if (*filep && !has_same_contents(*filep, own)) {
-        ctl_fatal("--%s=%s: this host has %s already, which OVN and "
-                  "controllers may use too; leave the option out, or replace "
-                  "the keys first (ovs-vsctl set-ssl)", option, *filep, own);
-    } else {
-        *filep = own;
+    return file && !(old && has_same_contents(file, old));
+}
+
+static const char *
+require_file(const char *option, const char *file)
+{
+    if (!file) {
+        ctl_fatal("--%s is missing; give --private-key, --certificate and "
+                  "--ca-cert", option);
     }
+    return abs_file_name(NULL, file);   /* Kept for good. */
 }
 
 /* Leaves the host's keys, old or new, in pvctl_options. */
 static void
 choose_keys(struct join *j)
 {
+    const struct doctor_keys *old = &j->host.keys;
     struct pvctl_options *o = &pvctl_options;
 
-    if (j->host.ssl || o->private_key || o->certificate || o->ca_cert) {
-        choose_key_file(j, &o->private_key, "private-key", "private_key");
-        choose_key_file(j, &o->certificate, "certificate", "certificate");
-        choose_key_file(j, &o->ca_cert, "ca-cert", "ca_cert");
-        j->sets_keys = !j->host.ssl;
+    j->names_keys = o->private_key || o->certificate || o->ca_cert;
+    j->sets_keys = is_new_file("ca-cert", o->ca_cert, old->ca_cert);
+    j->sets_keys |= is_new_file("private-key", o->private_key,
+                                old->private_key);
+    j->sets_keys |= is_new_file("certificate", o->certificate,
+                                old->certificate);
+    if (!j->sets_keys) {
+        o->private_key = old->private_key;
+        o->certificate = old->certificate;
+        o->ca_cert = old->ca_cert;
+    } else if (j->host.has_own_keys) {
+        ctl_fatal("this host has other keys already (%s); leave the options "
+                  "out, or first change " HOST_KEYS_SETTINGS,
+                  old->certificate);
+    } else {
+        o->private_key = require_file("private-key", o->private_key);
+        o->certificate = require_file("certificate", o->certificate);
+        o->ca_cert = require_file("ca-cert", o->ca_cert);
     }
+}
+
+/* Keys in table SSL may be another daemon's.  They give way to a 'certificate'
+ * that was made for this host, unless the host has joined with them. */
+static bool
+overrides_ssl(const struct join *j, const char *certificate)
+{
+    char *name = doctor_read_common_name(certificate);
+    const char *id = smap_get_def(&j->host.ids, JOIN_NAME, "");
+    bool overrides = !j->old_remote[0] && nullable_string_is_equal(name, id);
+
+    free(name);
+    return overrides;
 }
 
 /* Gives a host without keys those of "pvrdma-cluster keys", if they exist. */
@@ -115,7 +140,8 @@ take_default_keys(struct join *j)
     struct pvctl_options *o = &pvctl_options;
     char *certificate = xasprintf("%s/pvrdma/cert.pem", ovs_sysconfdir());
 
-    if (!o->private_key && !access(certificate, F_OK)) {
+    if (!j->names_keys && !j->host.has_own_keys && !access(certificate, F_OK)
+        && (!j->host.ssl || overrides_ssl(j, certificate))) {
         o->private_key = xasprintf("%s/pvrdma/key.pem", ovs_sysconfdir());
         o->certificate = xstrdup(certificate);
         o->ca_cert = xasprintf("%s/pvrdma/ca.pem", ovs_sysconfdir());
@@ -178,15 +204,14 @@ check_keys(const struct join *j)
         return;
     }
 
-    struct json *ssl = json_object_create();
-    struct doctor doctor = { .host = j->name, .remote = j->servers.names[0],
-                             .ssl = ssl,
-                             .findings = json_array_create_empty() };
+    struct doctor doctor = {
+        .host = j->name, .remote = j->servers.names[0],
+        .keys = { pvctl_options.private_key, pvctl_options.certificate,
+                  pvctl_options.ca_cert },
+        .findings = json_array_create_empty(),
+    };
     const struct json *finding;
 
-    json_object_put_string(ssl, "private_key", pvctl_options.private_key);
-    json_object_put_string(ssl, "certificate", pvctl_options.certificate);
-    json_object_put_string(ssl, "ca_cert", pvctl_options.ca_cert);
     doctor_check_keys(&doctor);
     for (size_t i = 0; (finding = probe_get_element(doctor.findings, i));
          i++) {
@@ -198,7 +223,6 @@ check_keys(const struct join *j)
         }
     }
     json_destroy(doctor.findings);
-    json_destroy(ssl);
 }
 
 /* --- The host in the cluster --- */
@@ -334,16 +358,21 @@ store_settings(const struct join *j)
         }
     }
 
-    smap_init(&ids);
-    smap_add(&ids, JOIN_NAME, j->name);
-    smap_add(&ids, JOIN_REMOTE, j->db.remote);
-    smap_add(&ids, JOIN_IP, j->ip);
+    smap_clone(&ids, &j->host.ids);
+    smap_replace(&ids, JOIN_NAME, j->name);
+    smap_replace(&ids, JOIN_REMOTE, j->db.remote);
+    smap_replace(&ids, JOIN_IP, j->ip);
+    if (j->sets_keys) {
+        sset_add(&added, "keys");
+        smap_replace(&ids, HOST_KEYS_PRIVATE_KEY, pvctl_options.private_key);
+        smap_replace(&ids, HOST_KEYS_CERTIFICATE, pvctl_options.certificate);
+        smap_replace(&ids, HOST_KEYS_CA_CERT, pvctl_options.ca_cert);
+    }
     if (!sset_is_empty(&added)) {
-        smap_add_nocopy(&ids, xstrdup(JOIN_ADDED), join_list(&added, " "));
+        smap_replace_nocopy(&ids, JOIN_ADDED, join_list(&added, " "));
     }
 
-    char *error = join_host_store(&ids, j->sets_keys ? JOIN_KEYS_SET
-                                                     : JOIN_KEYS_KEEP);
+    char *error = join_host_store(&ids, false);
     smap_destroy(&ids);
     sset_destroy(&added);
     return error;
@@ -445,8 +474,7 @@ undo(struct join *j)
 {
     struct svec commands = SVEC_EMPTY_INITIALIZER;
     const char *name;
-    bool undone = join_report(join_host_store(
-        &j->host.ids, j->sets_keys ? JOIN_KEYS_REMOVE : JOIN_KEYS_KEEP));
+    bool undone = join_report(join_host_store(&j->host.ids, false));
 
     if (undone && !j->old_remote[0]) {
         undone = (join_report(join_host_await_alone())

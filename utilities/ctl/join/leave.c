@@ -14,6 +14,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/host-keys.h"
 #include "common/state-file.h"
 #include "common/value.h"
 #include "ctl/base/pvctl-options.h"
@@ -64,10 +65,10 @@ open_database(struct leave *l, const char *db)
     const char *server;
     struct sset words;
 
-    if (l->host.ssl && !stream_ssl_is_configured()) {
-        o->private_key = probe_get_string(l->host.ssl, "private_key");
-        o->certificate = probe_get_string(l->host.ssl, "certificate");
-        o->ca_cert = probe_get_string(l->host.ssl, "ca_cert");
+    if (l->host.keys.private_key && !stream_ssl_is_configured()) {
+        o->private_key = l->host.keys.private_key;
+        o->certificate = l->host.keys.certificate;
+        o->ca_cert = l->host.keys.ca_cert;
         pvctl_local_use_keys();
     }
     sset_from_delimited_string(&words, l->remote, VALUE_SEPARATORS);
@@ -105,7 +106,7 @@ remove_settings(const struct leave *l)
     const struct join_host *host = &l->host;
     bool drops_name = (was_added(l, "system-id", l->name)
                        && !join_host_has_ovn(host));
-    bool drops_keys = (join_get_key(host->ssl, "external_ids", JOIN_ADDED)
+    bool clears_ssl = (join_get_key(host->ssl, "external_ids", JOIN_ADDED)
                        && !join_host_shares_keys(host));
     struct smap ids;
 
@@ -115,12 +116,16 @@ remove_settings(const struct leave *l)
     if (sset_contains(&host->added, "encap-ip")) {
         smap_remove(&ids, JOIN_IP);
     }
+    if (sset_contains(&host->added, "keys")) {
+        smap_remove(&ids, HOST_KEYS_PRIVATE_KEY);
+        smap_remove(&ids, HOST_KEYS_CERTIFICATE);
+        smap_remove(&ids, HOST_KEYS_CA_CERT);
+    }
     if (drops_name) {
         smap_remove(&ids, JOIN_NAME);
     }
 
-    char *error = join_host_store(&ids, drops_keys ? JOIN_KEYS_REMOVE
-                                                   : JOIN_KEYS_KEEP);
+    char *error = join_host_store(&ids, clears_ssl);
     if (!error && drops_name
         && sset_contains(&host->added, "system-id.conf")) {
         char *path = join_host_get_name_file();

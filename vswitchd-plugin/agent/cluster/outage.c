@@ -15,6 +15,7 @@
 #include "agent/config/certificate.h"
 #include "agent/config/host-config.h"
 #include "agent/util/history.h"
+#include "common/host-keys.h"
 #include "openvswitch/poll-loop.h"
 #include "openvswitch/vlog.h"
 #include "ovsdb-idl.h"
@@ -74,8 +75,9 @@ diagnose(const struct host_config *hc, bool connected)
         return "this is no address to connect to; " SET_REMOTE " to "
                "tcp:IP:PORT or ssl:IP:PORT";
     case ENOPROTOOPT:
-        return "this host has no usable keys for ssl:; give them with "
-               "\"ovs-vsctl set-ssl KEY CERT CA-CERT\"";
+        return "this host has no usable keys for ssl:; run \"pvrdma-cluster "
+               "keys HOST\" where the authority is, and name the files in "
+               HOST_KEYS_SETTINGS;
     case ECONNREFUSED:
     case ENOENT:
         return "no server listens there; start it (pvrdma-cluster start), "
@@ -98,7 +100,7 @@ diagnose(const struct host_config *hc, bool connected)
         }
         return (tls ? "the TLS session fails; check that the server listens "
                       "with pssl: and that one CA signed both certificates "
-                      "(ovs-vsctl get-ssl), or " SET_REMOTE
+                      "(pvrdma-ctl doctor), or " SET_REMOTE
                 : "the server closes the connection; if it listens with "
                   "pssl:, " SET_REMOTE " to ssl:, else see its log");
     default:

@@ -17,11 +17,14 @@
 #endif
 
 #include "common/expiry.h"
+#include "common/host-keys.h"
 #include "openvswitch/vlog.h"
 #include "util.h"
 
 VLOG_DEFINE_THIS_MODULE(pvrdma_certificate);
 
+#define SEE_SETTING \
+    "see external_ids:" HOST_KEYS_CERTIFICATE ", or else \"ovs-vsctl get-ssl\""
 #define REFUSED "so other hosts and the cluster database refuse this host"
 
 static uint64_t seqno;          /* Counts the checks. */
@@ -63,14 +66,13 @@ find_problem(const char *file, const char *host_name)
 
     if (!stream) {
         return xasprintf("the certificate %s cannot be read (%s), " REFUSED
-                         ": see \"ovs-vsctl get-ssl\"", file,
-                         ovs_strerror(errno));
+                         ": " SEE_SETTING, file, ovs_strerror(errno));
     }
 
     X509 *cert = PEM_read_X509(stream, NULL, NULL, NULL);
     char *found = (cert ? examine(cert, file, host_name)
-                   : xasprintf("%s has no certificate in PEM format: see "
-                               "\"ovs-vsctl get-ssl\"", file));
+                   : xasprintf("%s has no certificate in PEM format: "
+                               SEE_SETTING, file));
     X509_free(cert);
     ERR_clear_error();
     fclose(stream);

@@ -10,6 +10,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/host-keys.h"
 #include "common/value.h"
 #include "dirs.h"
 #include "openvswitch/dynamic-string.h"
@@ -148,6 +149,43 @@ limit_name(struct host_config *hc)
     }
 }
 
+static bool
+take_keys(struct host_config *hc, const char *key, const char *cert,
+          const char *ca)
+{
+    if (!key[0] || !cert[0] || !ca[0]) {
+        return false;
+    }
+    hc->private_key = xstrdup(key);
+    hc->certificate = xstrdup(cert);
+    hc->ca_cert = xstrdup(ca);
+    return true;
+}
+
+static void
+parse_keys(struct host_config *hc, const struct smap *ids,
+           const struct ovsrec_ssl *ssl)
+{
+    static const char *const names[] = {
+        HOST_KEYS_PRIVATE_KEY, HOST_KEYS_CERTIFICATE, HOST_KEYS_CA_CERT,
+    };
+    const char *files[ARRAY_SIZE(names)];
+    bool has_any = false;
+
+    for (size_t i = 0; i < ARRAY_SIZE(names); i++) {
+        files[i] = smap_get_def(ids, names[i], "");
+        has_any = has_any || files[i][0];
+    }
+    for (size_t i = 0; has_any && i < ARRAY_SIZE(names); i++) {
+        check(hc, ids, names[i], setting_check_key_file(files[i]),
+              files[i][0] ? "the file may not be found"
+              : "the three files of the keys count only together");
+    }
+    if (!take_keys(hc, files[0], files[1], files[2]) && ssl) {
+        take_keys(hc, ssl->private_key, ssl->certificate, ssl->ca_cert);
+    }
+}
+
 /* Fills '*hc' from 'row', which may be NULL as long as there is none.
  * 'default_remote' is the server of the Open_vSwitch database. */
 void
@@ -171,12 +209,7 @@ host_config_init(struct host_config *hc,
     parse_encap(hc, ids);
     parse_streams(hc, ids);
     limit_name(hc);
-    if (ssl && ssl->private_key[0] && ssl->certificate[0]
-        && ssl->ca_cert[0]) {
-        hc->private_key = xstrdup(ssl->private_key);
-        hc->certificate = xstrdup(ssl->certificate);
-        hc->ca_cert = xstrdup(ssl->ca_cert);
-    }
+    parse_keys(hc, ids, ssl);
 }
 
 void

@@ -20,7 +20,8 @@
  *                                        one: control connections
  *     external_ids:pvrdma-monitor-all    "true": see all switches, not only
  *                                        those of this host
- *     ssl                                keys, as ovs-vsctl set-ssl puts them
+ *
+ * common/host-keys.h has the settings for keys.
  *
  * Place: ovs-view.c fills it, cluster.c and agent/peer/peers.c act. */
 

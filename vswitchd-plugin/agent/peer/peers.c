@@ -516,7 +516,7 @@ handle_hello(struct peer_link *link, const struct json *params,
         && !remote_host_lookup(name)) {
         n_refused++;
         VLOG_WARN_RL(&rl, "%s: host %s is not in the database, and there are "
-                     "too many such: refused; \"ovs-vsctl set-ssl\" keeps "
+                     "too many such: refused; a cluster with keys keeps "
                      "strangers out",
                      jsonrpc_session_get_name(link->session), name);
         return false;
