@@ -138,6 +138,7 @@ utilities_pvrdma_ctl_SOURCES = \
 	utilities/ctl/base/warnings.h \
 	utilities/ctl/commands/cdi.c \
 	utilities/ctl/commands/cdi.h \
+	utilities/ctl/commands/define-uplinks.c \
 	utilities/ctl/commands/define.c \
 	utilities/ctl/commands/define.h \
 	utilities/ctl/commands/generic.c \

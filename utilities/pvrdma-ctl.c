@@ -174,6 +174,7 @@ register_commands(void)
     ctl_register_commands(apply_commands);
     ctl_register_commands(attach_commands);
     ctl_register_commands(define_commands);
+    ctl_register_commands(define_uplink_commands);
     ctl_register_commands(export_commands);
     ctl_register_commands(outcome_commands);
     ctl_register_commands(pvctl_host_commands);
@@ -311,9 +312,9 @@ check_status(enum ovsdb_idl_txn_status status, const struct ovsdb_idl_txn *txn)
     case TXN_ERROR:
         if (strstr(error, "permission")) {
             json_output_refusal(WARNINGS_DENIED);
-            ctl_fatal("%s: this connection may not do that (%s).  Use one "
-                      "without a role, as the Unix socket on a server is",
-                      pvctl_options.db, error);
+            ctl_fatal("%s: this connection may not do that, because its role "
+                      "limits a host to its own rows; run the command as root "
+                      "on a server of the database", pvctl_options.db);
         }
         if (strstr(error, "unknown column") || strstr(error, "No table")) {
             ctl_fatal("%s: the database has an older schema (%s); "

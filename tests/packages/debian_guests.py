@@ -89,6 +89,12 @@ def boot_and_ping(bed, root, manager):
         rping(guest)
         want(not guest.run('ip route show default'), 'a default route')
 
+        # The end of the sleep stands for ten minutes.
+        port.configure('dhcp=true', f'ip={port.ip}/25')
+        guest.wait_until(f'ip address | grep {port.ip}/25 || '
+                         '{ busybox killall sleep; sleep 1; false; }')
+        port.configure('dhcp=true', f'ip={port.ip}/24')
+
         # An installation in a running guest needs no reboot.
         guest.run('systemctl stop pvrdma-nic@*; ip address flush scope global;'
                   'rmmod rdma_ucm vmw_pvrdma; dpkg-trigger --no-await /boot; '

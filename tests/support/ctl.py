@@ -10,9 +10,11 @@ from commands import ctl, try_ctl
 
 
 def warned(words, *texts, data=b''):
-    """The command succeeds with these warnings, or without any."""
+    """The command succeeds with these warnings, or without any.  Many tests
+    have no agents, so a host that has not joined may be warned of."""
     done = try_ctl(words, data=data)
-    assert done.returncode == 0 and bool(done.stderr) == bool(texts), done
+    others = re.sub('.* no host has joined .*\n', '', done.stderr)
+    assert done.returncode == 0 and (texts or not others), done
     assert all(text in done.stderr for text in texts), (texts, done)
 
 

@@ -123,7 +123,7 @@ def round_trips():
 def differences():
     commands, text = (block for _, block in howto_blocks('cluster.rst')
                       if 'protect-traffic' in block)
-    subprocess.run(['sh', '-ec', commands], check=True)
+    subprocess.run(['sh', '-ec', commands], check=True, capture_output=True)
     assert ctl('export') == text
 
     warned('apply -', data=FILE)

@@ -97,6 +97,7 @@ set-ssl /k /c /a; get-ssl; del-ssl; comment x; list Port; find Port name=p;
 get Port p name; set Host h hostname=x; add Host h external_ids a=b;
 remove Host h external_ids a; clear Host h external_ids; wait-until Host h;
 destroy Native_Endpoint 10.0.0.1; --if-exists native-del s 10.0.0.1;
+uplink-set s h d priority=1; uplink-unset s h d priority;
 uplink-del s h d; port-del s p; portgroup-del s g; switch-del-host s h;
 host-del h; switch-del s; cdi'''
 

@@ -86,9 +86,11 @@ class Guest(migration.Traveller):
 
 def test_settings():
     add = 'native-add dvs0 192.0.2.60'
-    refused(add + ' protocol=nfs', 'only NVMe')
     refused(add + ' protocol=nvme protocol=any', 'twice')
-    warned(add + ' NVMe', 'needs protocol=nvme')
+    for word in ('proto=nfs', 'protocol=nfs', 'options:protocol=nvme',
+                 'type=nvme', 'gateway=nvme', 'nvme-of', 'NVMe'):
+        warned(f'--may-exist {add} {word}', 'needs protocol=nvme')
+        assert word in ctl('native-list')
     for word in 'Protocol=NVMe', 'proto=nvme-of', 'protocol=any':
         warned(f'--may-exist {add} {word}')
         line, = re.findall('native.*192.0.2.60.*', ctl('export'))

@@ -10,7 +10,7 @@ import sys
 sys.dont_write_bytecode = True
 from commands import (  # noqa: E402
     appctl, attempt, ctl, on, run_tests, try_ctl, vsctl, wait_for)
-from ctl import howto_blocks  # noqa: E402
+from ctl import howto_blocks, warned  # noqa: E402
 
 IDS = {host: vsctl('get Open_vSwitch . external_ids:system-id',
                    host=host).strip('"') for host in ('h1', 'h2')}
@@ -65,6 +65,16 @@ def test_hostnames():
                   'port-set dvs0 p1 host=h1,*', 'apply -'):
         check_refused(words, 'several hosts have the hostname h1', named)
 
+    rename('h2', 'H2.example.org')
+    for name in 'h2', 'H2', 'h2.EXAMPLE.org':
+        assert 'mlx5_0' in ctl('uplink-list ' + name)
+    for name in 'h', 'h2.example', 'h2.example.com':
+        warned('--dry-run switch-add-host dvs0 ' + name,
+               f'no host has joined as {name};')
+    rename('h1', 'h2.example.com')
+    check_refused('host-drain h2', 'give the domain too')
+    rename('h1', 'h1')
+
     # A host cannot attract ports by its hostname.
     ctl('switch-add-host dvs0 later')
     for name in 'later', '*', IDS['h1']:
@@ -73,6 +83,31 @@ def test_hostnames():
                                     '-- get Port p1 requested_host hosts')
     ctl('switch-del-host dvs0 later')
     rename('h2', 'h2')
+
+
+def test_uplinks():
+    def read():
+        return ctl('--bare --columns=options list Uplink_Definition').split()
+
+    uplink = f'dvs0 {IDS["h2"]} mlx5_0'
+    ctl(f'uplink-set {uplink} Priority=10 options:service_level=3')
+    ctl(f'uplink-set {uplink} bypass-ipsec=true')
+    assert read() == ['bypass-ipsec=true', 'device=mlx5_0', 'priority=10',
+                      'service-level=3']
+    vsctl('wait-until Interface mlx5_0 options:bypass-ipsec=true', host='h2')
+    for words, reason in (
+            (f'set {uplink} priorty=1', 'priority'),
+            (f'set {uplink} port=0', 'from 1 to 255'),
+            (f'set {uplink} vlan=5', 'settings of ports'),
+            (f'set {uplink} name=x', 'keeps its name'),
+            (f'set {uplink} type=roce', 'keeps its name'),
+            (f'set {uplink}x priority=1', 'defines no uplink'),
+            (f'unset {uplink} address', 'has no setting address')):
+        check_refused('uplink-' + words, reason)
+    ctl(f'uplink-unset {uplink} bypass_ipsec')
+    warned(f'--may-exist uplink-add {uplink}',
+           'loses priority=10 service-level=3,')
+    assert read() == ['device=mlx5_0']
 
 
 def test_undone():

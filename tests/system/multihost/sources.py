@@ -102,6 +102,20 @@ def test_ipsec():
     add_policy('h1', selector, 'use')
     talk(a, qa, b, qb)
     assert 'relayed, 10.6.0.1:' in appctl('pvrdma/show')
+    assert 'may be in clear' in doctor()
+    esp = 'tmpl proto esp'
+    for is_sure, *policies in (
+            (False, f'if_id 42 {esp}'), (False, f'mark 42 {esp}'),
+            (False, 'tmpl proto ah'),
+            (False, f'priority 2 {esp}', 'src 10.6.0.1 priority 1'),
+            (True, f'priority 2 {esp}', 'src 10.6.0.1 priority 3'),
+            (True, esp, f'mark 42 {esp}')):
+        net.sh('h1', 'ip xfrm policy flush')
+        for policy in policies:
+            start = '' if policy.startswith('src') else selector
+            net.sh('h1', f'ip xfrm policy add dir out {start} {policy}')
+        verdict = 'selected' if is_sure else 'unknown'
+        assert f'"ipsec":"{verdict}"' in appctl('pvrdma/show', '--format=json')
     assert 'a policy selects the relayed stream to host h2' in doctor()
 
     # A policy for another source is reported, and one for the route's is used.

@@ -63,6 +63,8 @@ Switches:\n\
   portgroup-unset SWITCH GROUP KEY...\n\
   portgroup-del SWITCH GROUP, portgroup-list [SWITCH]\n\
   uplink-add SWITCH HOST DEVICE|type=roce [KEY=VALUE]...\n\
+  uplink-set SWITCH HOST UPLINK KEY=VALUE...\n\
+  uplink-unset SWITCH HOST UPLINK KEY...\n\
   uplink-del SWITCH HOST UPLINK\n\
   port-add|port-set SWITCH PORT [KEY=VALUE]...\n\
                               host, portgroup, or what overrides the group\n\

@@ -10,8 +10,6 @@
 #include <string.h>
 
 #include "common/port-options.h"
-#include "common/roce-options.h"
-#include "common/uplink-options.h"
 #include "common/value.h"
 #include "ctl/db/hostnames.h"
 #include "ctl/db/pvctl.h"
@@ -23,8 +21,8 @@
 #include "random.h"
 #include "util.h"
 
-static void
-pre_define(struct ctl_context *ctx)
+void
+define_pre(struct ctl_context *ctx)
 {
     pvctl_pre(ctx, &pvrec_table_switch);
     ovsdb_idl_add_column(ctx->idl, &pvrec_global_col_cfg);
@@ -37,15 +35,21 @@ has_flag(const struct ctl_context *ctx, const char *name)
     return shash_find(&ctx->options, name) != NULL;
 }
 
+bool
+define_is_nvme(const char *word)
+{
+    return value_is_word(word, "nvme") || value_is_word(word, "nvmeof")
+           || value_is_word(word, "nvme-of")
+           || value_is_word(word, "nvme-rdma");
+}
+
 /* Gives 'native' the protocol that 'word' names, or sets ctx->error. */
 void
 define_set_protocol(struct ctl_context *ctx,
                     const struct pvrec_native_endpoint *native,
                     const char *word)
 {
-    bool is_nvme = value_is_word(word, "nvme") || value_is_word(word, "nvmeof")
-                   || value_is_word(word, "nvme-of")
-                   || value_is_word(word, "nvme-rdma");
+    bool is_nvme = define_is_nvme(word);
 
     if (!is_nvme && !value_is_word(word, "any")
         && !value_is_word(word, "none")) {
@@ -74,8 +78,8 @@ define_check_schema(struct ctl_context *ctx)
 
 /* Returns the switch 'name' as an operator's row, or NULL with ctx->error
  * set. */
-static const struct pvrec_switch *
-get_switch(struct ctl_context *ctx, const char *name)
+const struct pvrec_switch *
+define_get_switch(struct ctl_context *ctx, const char *name)
 {
     if (!define_check_schema(ctx) || !pvctl_check_switch(ctx, name)) {
         return NULL;
@@ -144,7 +148,7 @@ merge_options(struct smap *result, const struct smap *old,
 static void
 change_hosts(struct ctl_context *ctx, bool add)
 {
-    const struct pvrec_switch *sw = get_switch(ctx, ctx->argv[1]);
+    const struct pvrec_switch *sw = define_get_switch(ctx, ctx->argv[1]);
     struct sset hosts = SSET_INITIALIZER(&hosts);
 
     if (!sw || (add && !settings_check_name(ctx, "a bridge", sw->name))) {
@@ -281,7 +285,7 @@ cmd_portgroup_add(struct ctl_context *ctx)
     const char *switch_, *name;
     int next = define_parse_target(ctx, &switch_, &name);
 
-    if (!next || !get_switch(ctx, switch_)
+    if (!next || !define_get_switch(ctx, switch_)
         || !settings_check_name(ctx, "a port group", name)) {
         return;
     }
@@ -565,139 +569,24 @@ cmd_port_unset(struct ctl_context *ctx)
     smap_destroy(&options);
 }
 
-/* --- Uplinks --- */
-
-/* Returns the malloc()ed name of the uplink with 'options', and removes the
- * key "name" from them.  Returns NULL, with ctx->error set, on a mistake. */
-static char *
-take_uplink_name(struct ctl_context *ctx, struct smap *options)
-{
-    char *name = nullable_xstrdup(smap_get(options, "name"));
-    struct uplink_options parsed;
-
-    smap_remove(options, "name");
-    ctx->error = roce_options_check_definition("uplink-add", options);
-    if (ctx->error || (name && !settings_check_name(ctx, "an uplink", name))) {
-        free(name);
-        return NULL;
-    }
-    if (roce_options_are_defined(options)) {
-        smap_replace(options, "type", ROCE_TYPE);
-        return name ? name : xasprintf("%s-" ROCE_TYPE, ctx->argv[1]);
-    }
-    smap_remove(options, "type");       /* Older agents refuse the key. */
-    if (name) {
-        return name;
-    }
-    free(uplink_options_parse("", options, &parsed));
-    return parsed.port == 1 ? xstrdup(parsed.device)
-                            : xasprintf("%s-%u", parsed.device, parsed.port);
-}
-
-static void
-add_uplink(struct ctl_context *ctx, const char *host, const char *name,
-           const struct smap *options)
-{
-    const char *switch_ = ctx->argv[1];
-    const struct pvrec_uplink_definition *row
-        = pvctl_uplink_definition_find(host, name);
-
-    if (!row) {
-        row = pvrec_uplink_definition_insert(ctx->txn);
-        pvrec_uplink_definition_set_switch_(row, switch_);
-        pvrec_uplink_definition_set_host(row, host);
-        pvrec_uplink_definition_set_name(row, name);
-    } else if (!has_flag(ctx, "--may-exist")
-               || strcmp(row->switch_, switch_) != 0) {
-        ctl_error(ctx, "host %s has an uplink %s already, on switch %s; "
-                  "\"uplink-del\" removes it", host, name, row->switch_);
-        return;
-    }
-    pvrec_uplink_definition_set_options(row, options);
-}
-
-/* Adds the argument DEVICE of uplink-add to 'options'.  Returns false if they
- * have it already. */
-static bool
-add_device(struct smap *options, const char *device)
-{
-    bool is_roce = value_is_word(device, "type=" ROCE_TYPE)
-                   || (value_is_word(device, ROCE_TYPE)
-                       && !smap_get(options, "type"));
-
-    return is_roce ? smap_add_once(options, "type", ROCE_TYPE)
-                   : smap_add_once(options, "device", device);
-}
-
-static void
-cmd_uplink_add(struct ctl_context *ctx)
-{
-    const struct pvrec_switch *sw = get_switch(ctx, ctx->argv[1]);
-    const char *host = hostnames_resolve(ctx, ctx->argv[2]);
-    struct settings s;
-
-    if (!sw || ctx->error) {
-        return;
-    }
-    if (!pvctl_is_member(sw, host)) {
-        ctl_error(ctx, "switch %s has no host %s; \"switch-add-host %s %s\" "
-                  "adds it", sw->name, host, sw->name, host);
-        return;
-    }
-    if (settings_init(&s, ctx, sw->name, 4)
-        && (!settings_are_options(&s)
-            || !add_device(&s.options, ctx->argv[3]))) {
-        ctl_error(ctx, "uplink-add: the settings of an uplink are name, "
-                  UPLINK_OPTION_NAMES);
-    }
-    char *name = ctx->error ? NULL : take_uplink_name(ctx, &s.options);
-    if (name) {
-        add_uplink(ctx, host, name, &s.options);
-    }
-    free(name);
-    settings_uninit(&s);
-}
-
-static void
-cmd_uplink_del(struct ctl_context *ctx)
-{
-    const struct pvrec_uplink_definition *row = pvctl_uplink_definition_find(
-        hostnames_resolve(ctx, ctx->argv[2]), ctx->argv[3]);
-
-    if (ctx->error || !define_check_schema(ctx)) {
-        return;
-    }
-    if (row && !strcmp(row->switch_, ctx->argv[1])) {
-        pvrec_uplink_definition_delete(row);
-    } else if (!has_flag(ctx, "--if-exists")) {
-        ctl_error(ctx, "switch %s defines no uplink %s on host %s; "
-                  "\"definition-list\" shows those that it does",
-                  ctx->argv[1], ctx->argv[3], ctx->argv[2]);
-    }
-}
-
 const struct ctl_command_syntax define_commands[] = {
-    { "switch-add-host", 2, INT_MAX, "SWITCH HOST...", pre_define,
+    { "switch-add-host", 2, INT_MAX, "SWITCH HOST...", define_pre,
       cmd_switch_add_host, NULL, "--may-exist", RW },
-    { "switch-del-host", 2, INT_MAX, "SWITCH HOST...", pre_define,
+    { "switch-del-host", 2, INT_MAX, "SWITCH HOST...", define_pre,
       cmd_switch_del_host, NULL, "--if-exists", RW },
-    { "portgroup-add", 1, INT_MAX, "SWITCH GROUP [SETTING]...", pre_define,
+    { "portgroup-add", 1, INT_MAX, "SWITCH GROUP [SETTING]...", define_pre,
       cmd_portgroup_add, NULL, "--may-exist", RW },
-    { "portgroup-set", 2, INT_MAX, "SWITCH GROUP SETTING...", pre_define,
+    { "portgroup-set", 2, INT_MAX, "SWITCH GROUP SETTING...", define_pre,
       cmd_portgroup_set, NULL, "--if-exists", RW },
-    { "portgroup-unset", 2, INT_MAX, "SWITCH GROUP KEY...", pre_define,
+    { "portgroup-unset", 2, INT_MAX, "SWITCH GROUP KEY...", define_pre,
       cmd_portgroup_unset, NULL, "--if-exists", RW },
-    { "portgroup-del", 1, 2, "SWITCH GROUP", pre_define, cmd_portgroup_del,
+    { "portgroup-del", 1, 2, "SWITCH GROUP", define_pre, cmd_portgroup_del,
       NULL, "--if-exists", RW },
-    { "port-add", 1, INT_MAX, "SWITCH PORT [SETTING]...", pre_define,
+    { "port-add", 1, INT_MAX, "SWITCH PORT [SETTING]...", define_pre,
       cmd_port_add, NULL, "--may-exist", RW },
-    { "port-set", 2, INT_MAX, "SWITCH PORT SETTING...", pre_define,
+    { "port-set", 2, INT_MAX, "SWITCH PORT SETTING...", define_pre,
       cmd_port_set, NULL, "--if-exists", RW },
-    { "port-unset", 2, INT_MAX, "SWITCH PORT KEY...", pre_define,
+    { "port-unset", 2, INT_MAX, "SWITCH PORT KEY...", define_pre,
       cmd_port_unset, NULL, "--if-exists", RW },
-    { "uplink-add", 3, INT_MAX, "SWITCH HOST DEVICE [OPTION]...", pre_define,
-      cmd_uplink_add, NULL, "--may-exist", RW },
-    { "uplink-del", 3, 3, "SWITCH HOST UPLINK", pre_define, cmd_uplink_del,
-      NULL, "--if-exists", RW },
     { NULL, 0, 0, NULL, NULL, NULL, NULL, NULL, RO },
 };

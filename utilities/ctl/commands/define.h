@@ -22,11 +22,16 @@ struct pvrec_port_group;
 struct settings;
 
 extern const struct ctl_command_syntax define_commands[];
+extern const struct ctl_command_syntax define_uplink_commands[];
 
 int define_parse_target(struct ctl_context *, const char **switchp,
                         const char **namep);
 void define_set_protocol(struct ctl_context *,
                          const struct pvrec_native_endpoint *, const char *);
+void define_pre(struct ctl_context *);
+const struct pvrec_switch *define_get_switch(struct ctl_context *,
+                                             const char *name);
+bool define_is_nvme(const char *word);
 bool define_check_schema(struct ctl_context *);
 const struct pvrec_port *define_insert_port(struct ctl_context *,
                                             const char *switch_,

@@ -428,9 +428,9 @@ means_vlan(const char *word, bool named_only)
             && (n || strchr(s, '.') == strrchr(s, '.')));
 }
 
-/* Returns the value of 'word' if that is meant as "protocol=VALUE". */
+/* Returns the value of 'word' if its key resembles "protocol". */
 static const char *
-get_protocol(const char *word)
+get_protocol_value(const char *word)
 {
     size_t n = strcspn(word, "=");
     char *key = xmemdup0(word, n);
@@ -440,6 +440,30 @@ get_protocol(const char *word)
 
     free(key);
     return is_meant && word[n] == '=' ? &word[n + 1] : NULL;
+}
+
+/* Returns the value of 'word' if that sets the protocol.  Scripts for release
+ * 0.6.0 may have a word such as "proto=nfs" as the description. */
+static const char *
+get_protocol(const char *word)
+{
+    const char *value = get_protocol_value(word);
+
+    return (value && (define_is_nvme(value) || value_is_word(value, "any")
+                      || value_is_word(value, "none")) ? value : NULL);
+}
+
+/* Warns if 'description' looks like an attempt to ask for a gateway. */
+static void
+check_description(const char *description)
+{
+    const char *equals = strrchr(description, '=');
+
+    if (get_protocol_value(description)
+        || define_is_nvme(equals ? equals + 1 : description)) {
+        warnings_add("\"%s\" is taken as the description; only NVMe has a "
+                     "gateway, which needs protocol=nvme", description);
+    }
 }
 
 /* Takes "[VLAN] [DESCRIPTION]", the words behind the GID.  "vlan=VLAN",
@@ -509,10 +533,9 @@ cmd_native_add(struct ctl_context *ctx)
     }
     if (protocol && !ctx->error) {
         define_set_protocol(ctx, native, protocol);
-    } else if (description && !native->protocol
-               && value_is_word(description, "nvme")) {
-        warnings_add("\"%s\" is taken as the description; a gateway needs "
-                     "protocol=nvme", description);
+    } else if (description
+               && (!native->protocol || get_protocol_value(description))) {
+        check_description(description);
     }
     free(gid);
 }

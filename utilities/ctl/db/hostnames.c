@@ -68,26 +68,44 @@ announce(const struct pvrec_host *host)
     return sset_find(&ids, host->name)->name;
 }
 
-/* Returns the id of the host whose hostname is 'name', or else 'name'.  Sets
- * ctx->error if several hosts have that hostname. */
+/* How well a typed name fits a hostname. */
+enum fit { FIT_NONE, FIT_FIRST_LABEL, FIT_OTHER_CASE, FIT_EXACT };
+
+static enum fit
+get_fit(const char *name, const char *hostname)
+{
+    size_t n = strcspn(hostname, ".");
+
+    return !host_names_is_hostname(hostname) ? FIT_NONE
+           : !strcmp(name, hostname) ? FIT_EXACT
+           : !strcasecmp(name, hostname) ? FIT_OTHER_CASE
+           : strlen(name) == n && !strncasecmp(name, hostname, n)
+           ? FIT_FIRST_LABEL : FIT_NONE;
+}
+
+/* Returns the id of the host whose hostname 'name' fits best, or else 'name'.
+ * Sets ctx->error if several hosts fit equally. */
 const char *
 hostnames_resolve(struct ctl_context *ctx, const char *name)
 {
     const struct pvrec_host *row, *found = NULL;
+    enum fit best = FIT_NONE;
 
     if (ctx->error || !host_names_is_hostname(name) || is_id(ctx->idl, name)) {
         return name;
     }
     PVREC_HOST_FOR_EACH (row, ctx->idl) {
-        if (strcmp(row->hostname, name) != 0) {
-            continue;
+        enum fit fit = get_fit(name, row->hostname);
+
+        if (fit >= best) {
+            found = fit > best ? row : NULL;
+            best = fit;
         }
-        if (found) {
-            ctl_error(ctx, "several hosts have the hostname %s; give the "
-                      "system-id, which \"host-list\" shows", name);
-            return name;
-        }
-        found = row;
+    }
+    if (!found && best != FIT_NONE) {
+        ctl_error(ctx, "several hosts have the hostname %s; give %sthe "
+                  "system-id, which \"host-list\" shows", name,
+                  best == FIT_FIRST_LABEL ? "the domain too, or " : "");
     }
     return found ? announce(found) : name;
 }

@@ -69,7 +69,9 @@ is_stray(const struct pvrec_switch *sw, const struct pvrec_port *port)
 
     const struct pvrec_port_binding *holder = pvctl_port_holder(port);
     if (holder) {
-        return smap_get(&holder->options, "defined");
+        /* A port that has followed its VM no longer needs its first host. */
+        return (smap_get(&holder->options, "defined")
+                && !(port->n_hosts && pvctl_is_member(sw, holder->host)));
     }
     return sw->n_hosts || port->port_group || !smap_is_empty(&port->options);
 }

@@ -237,6 +237,13 @@ report_ipsec(struct doctor *doctor, const char *name,
     if (!strcmp(verdict, "selected")) {
         doctor_report(doctor, DOCTOR_OK, "ipsec", NULL, "%s: a policy selects "
                       "the %s stream to host %s", name, kind, host);
+    } else if (!strcmp(verdict, "unknown")
+               && probe_get_string(stream, "address")[0]) {
+        doctor_report(doctor, DOCTOR_WARN, "ipsec", "see whether \"ip -s xfrm "
+                      "state\" counts the stream's traffic", "%s: the %s "
+                      "stream to host %s may be in clear: its policy needs a "
+                      "mark or a device, does not require ESP, or yields to "
+                      "another", name, kind, host);
     } else if (!strcmp(verdict, "unknown")) {
         doctor_report(doctor, DOCTOR_WARN, "ipsec", "compare \"ss -tn\" with "
                       "\"ip xfrm policy\"", "%s: the addresses of the %s "

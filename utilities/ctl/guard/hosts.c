@@ -124,24 +124,36 @@ find_meant(const struct change *c, const char *name)
     return meant;
 }
 
-/* A host may be added before it exists, so an unknown name alone is no cause
- * for a warning. */
+/* A host may be added before it joins, so an unknown name is no error. */
 static void
 check_added(struct change *c)
 {
+    struct sset unknown = SSET_INITIALIZER(&unknown);
     const char *name;
 
     SSET_FOR_EACH (name, &c->new->hosts) {
-        const char *meant
-            = (sset_contains(&c->old->hosts, name) || pvctl_host_find(name)
-               ? NULL : find_meant(c, name));
+        if (sset_contains(&c->old->hosts, name) || pvctl_host_find(name)) {
+            continue;
+        }
 
+        const char *meant = find_meant(c, name);
         if (meant) {
             change_warn(c, "host %s of switch %s matches no agent, but %s "
                         "does; correct the name, or start an agent with that "
                         "external_ids:system-id", name, c->new->name, meant);
+        } else {
+            sset_add(&unknown, name);
         }
     }
+    if (!sset_is_empty(&unknown)) {
+        char *list = change_join(&unknown, MAX_NAMES);
+
+        change_warn(c, "switch %s: no host has joined as %s; take the name "
+                    "from \"host-list\", unless it is the system-id of a host "
+                    "that joins later", c->new->name, list);
+        free(list);
+    }
+    sset_destroy(&unknown);
 }
 
 void

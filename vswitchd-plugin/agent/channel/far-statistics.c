@@ -51,7 +51,8 @@ judge_ipsec(const struct tcp_stats *s, enum stream_kind kind)
 {
     return kind == STREAM_ADAPTER ? "bypassed"
            : !s->cookie ? "unknown"
-           : ipsec_selects(&s->ips[0], &s->ips[1], s->ports) ? "selected"
+           : ipsec_encrypts(&s->ips[0], &s->ips[1], s->ports) ? "selected"
+           : ipsec_selects(&s->ips[0], &s->ips[1], s->ports) ? "unknown"
            : "bypassed";
 }
 

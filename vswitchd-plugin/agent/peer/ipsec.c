@@ -28,25 +28,59 @@ VLOG_DEFINE_THIS_MODULE(pvrdma_ipsec);
 #define RECEIVE_BUFFER_SIZE (16 << 20)
 #define MAX_DATAGRAM_SIZE 65536
 
-/* A policy that transforms outgoing TCP. */
+/* A policy for outgoing TCP. */
 struct policy {
-    struct hmap_node node;      /* In 'policies', hashed by XFRM's index. */
+    struct hmap_node node;      /* Hashed by XFRM's index. */
     struct xfrm_selector selector;
+    uint32_t priority;          /* The lowest number wins. */
+    bool is_conditional;        /* Needs a mark, a device or an if_id too. */
+    bool requires_esp;
 };
 
 static int fd = -1;
 static bool known;              /* 'policies' has all. */
 static unsigned int seqno;      /* Grows with each change. */
-static struct hmap policies = HMAP_INITIALIZER(&policies);
 static struct simap answers = SIMAP_INITIALIZER(&answers);  /* A cache. */
 
+/* The policies that transform packets, and those that do not. */
+static struct hmap policies = HMAP_INITIALIZER(&policies);
+static struct hmap exemptions = HMAP_INITIALIZER(&exemptions);
+
 static void
-remove_policy(struct hmap_node *node)
+remove_node(struct hmap *map, struct hmap_node *node)
 {
     if (node) {
-        hmap_remove(&policies, node);
+        hmap_remove(map, node);
         free(CONTAINER_OF(node, struct policy, node));
     }
+}
+
+static void
+remove_policy(uint32_t index)
+{
+    remove_node(&policies, hmap_first_with_hash(&policies, index));
+    remove_node(&exemptions, hmap_first_with_hash(&exemptions, index));
+}
+
+static void
+remove_all(struct hmap *map)
+{
+    while (!hmap_is_empty(map)) {
+        remove_node(map, hmap_first(map));
+    }
+}
+
+static bool
+requires_esp(const struct nlattr *templates)
+{
+    const struct xfrm_user_tmpl *all = nl_attr_get(templates);
+
+    for (size_t i = 0; i < nl_attr_get_size(templates) / sizeof *all; i++) {
+        if (all[i].id.proto == IPPROTO_ESP && !all[i].optional) {
+            return true;
+        }
+    }
+    return false;
 }
 
 static void
@@ -60,13 +94,20 @@ add_policy(struct ofpbuf *body)
         return;
     }
     memcpy(&info, data, sizeof info);
-    remove_policy(hmap_first_with_hash(&policies, info.index));
-    if (info.dir == XFRM_POLICY_OUT && nl_attr_find(body, 0, XFRMA_TMPL)
+    remove_policy(info.index);
+    if (info.dir == XFRM_POLICY_OUT
         && (!info.sel.proto || info.sel.proto == IPPROTO_TCP)) {
+        const struct nlattr *templates = nl_attr_find(body, 0, XFRMA_TMPL);
         struct policy *policy = xmalloc(sizeof *policy);
 
         policy->selector = info.sel;
-        hmap_insert(&policies, &policy->node, info.index);
+        policy->priority = info.priority;
+        policy->is_conditional = (info.sel.ifindex
+                                  || nl_attr_find(body, 0, XFRMA_IF_ID)
+                                  || nl_attr_find(body, 0, XFRMA_MARK));
+        policy->requires_esp = templates && requires_esp(templates);
+        hmap_insert(templates ? &policies : &exemptions, &policy->node,
+                    info.index);
     }
 }
 
@@ -95,12 +136,12 @@ handle_message(uint16_t type, struct ofpbuf *body)
     } else if (type == XFRM_MSG_DELPOLICY
                && ofpbuf_try_pull(body, sizeof(struct xfrm_userpolicy_id))
                && get_attribute(body, XFRMA_POLICY, &info, sizeof info)) {
-        remove_policy(hmap_first_with_hash(&policies, info.index));
+        remove_policy(info.index);
     } else if (type == XFRM_MSG_FLUSHPOLICY) {
         get_attribute(body, XFRMA_POLICY_TYPE, &flushed, sizeof flushed);
-        while (flushed.type == XFRM_POLICY_TYPE_MAIN
-               && !hmap_is_empty(&policies)) {
-            remove_policy(hmap_first(&policies));
+        if (flushed.type == XFRM_POLICY_TYPE_MAIN) {
+            remove_all(&policies);
+            remove_all(&exemptions);
         }
     } else if (type == NLMSG_DONE) {
         known = true;
@@ -262,6 +303,17 @@ ipsec_covers(const char *peer_ip, uint16_t own_port, uint16_t peer_port)
     return covers;
 }
 
+static bool
+selects(const struct policy *policy, const struct in6_addr *own,
+        const struct in6_addr *peer, const uint16_t ports[2])
+{
+    const struct xfrm_selector *sel = &policy->selector;
+
+    return has_address(sel, true, own) && has_address(sel, false, peer)
+           && !((sel->sport ^ htons(ports[0])) & sel->sport_mask)
+           && !((sel->dport ^ htons(ports[1])) & sel->dport_mask);
+}
+
 /* Returns true if a known policy selects TCP from 'own' to 'peer'.  'ports'
  * are in that order; 0 stands for one that the kernel has yet to choose. */
 bool
@@ -271,13 +323,33 @@ ipsec_selects(const struct in6_addr *own, const struct in6_addr *peer,
     const struct policy *policy = NULL;
 
     HMAP_FOR_EACH (policy, node, &policies) {
-        const struct xfrm_selector *sel = &policy->selector;
-
-        if (has_address(sel, true, own) && has_address(sel, false, peer)
-            && !((sel->sport ^ htons(ports[0])) & sel->sport_mask)
-            && !((sel->dport ^ htons(ports[1])) & sel->dport_mask)) {
+        if (selects(policy, own, peer, ports)) {
             return true;
         }
     }
     return false;
+}
+
+/* As ipsec_selects(), but true only if no packet can leave without ESP. */
+bool
+ipsec_encrypts(const struct in6_addr *own, const struct in6_addr *peer,
+               const uint16_t ports[2])
+{
+    const struct hmap *maps[] = { &policies, &exemptions };
+    uint64_t first_sure = UINT64_MAX, first_clear = UINT64_MAX;
+    const struct policy *policy = NULL;
+
+    for (size_t i = 0; i < ARRAY_SIZE(maps); i++) {
+        HMAP_FOR_EACH (policy, node, maps[i]) {
+            if (!selects(policy, own, peer, ports)) {
+                continue;
+            }
+            if (!policy->requires_esp) {
+                first_clear = MIN(first_clear, policy->priority);
+            } else if (!policy->is_conditional) {
+                first_sure = MIN(first_sure, policy->priority);
+            }
+        }
+    }
+    return first_sure < first_clear;
 }

@@ -11,9 +11,10 @@
  * subscribes to the changes and reads the policies once, at its start.  If it
  * cannot, or loses a change, the policies are unknown until its next start.
  *
- * Priorities and marks are ignored.  ipsec_covers() judges a peer, and ignores
- * source addresses too, so a doubt counts as covered.  ipsec_selects() judges
- * one connection.
+ * ipsec_covers() judges a peer, and ipsec_selects() one connection.  Both keep
+ * streams under a policy that may apply, so they ignore priorities, marks and
+ * devices; the first ignores source addresses too.  ipsec_encrypts() is for
+ * reports, and says no in each such doubt.
  *
  * Place: sources.c, stream/relay-cause.c and channel/far-ipsec.c.
  *
@@ -33,6 +34,8 @@ bool ipsec_is_unused(void);
 bool ipsec_covers(const char *peer_ip, uint16_t own_port, uint16_t peer_port);
 bool ipsec_selects(const struct in6_addr *own, const struct in6_addr *peer,
                    const uint16_t ports[2]);
+bool ipsec_encrypts(const struct in6_addr *own, const struct in6_addr *peer,
+                    const uint16_t ports[2]);
 unsigned int ipsec_get_seqno(void);
 
 #endif /* agent/peer/ipsec.h */
