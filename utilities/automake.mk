@@ -383,6 +383,7 @@ clusterdir = $(pkgdatadir)/cluster
 dist_cluster_DATA = \
 	utilities/cluster/__init__.py \
 	utilities/cluster/keys.py \
+	utilities/cluster/rows.py \
 	utilities/cluster/server_keys.py \
 	utilities/cluster/unit.py
 

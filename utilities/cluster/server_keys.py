@@ -15,7 +15,7 @@ import ssl
 from pathlib import Path
 from typing import Iterator, Sequence
 
-from . import KEY_FILES, Error, output, replace_file
+from . import KEY_FILES, Error, output, replace_file, rows
 
 Keys = dict[str, str]           # Paths, by the names of KEY_FILES.
 
@@ -56,28 +56,6 @@ def of_machine() -> Keys:
     return {name: str(path) for name, path in KEY_FILES.items()}
 
 
-def has_rows(schema: str) -> bool:
-    """Returns whether the file of --schema is a saved database."""
-    with open(schema, 'rb') as file:
-        return file.read(5) == b'OVSDB'
-
-
-def rows_have_keys(rows: str) -> bool:
-    query = ['Pvrdma', {'op': 'select', 'table': 'Connection', 'where': []}]
-    answer = json.loads(output('ovsdb-tool', 'query', rows, json.dumps(query)))
-    return isinstance(answer, list) and any(
-        row['target'].startswith('pssl:') for row in answer[0].get('rows', []))
-
-
-def copy_without_connections(rows: str, directory: str) -> str:
-    copy = os.path.join(directory, 'rows.db')
-    Path(copy).write_bytes(Path(rows).read_bytes())
-    output('ovsdb-tool', 'transact', copy, json.dumps(
-        ['Pvrdma', {'op': 'update', 'table': 'Global', 'where': [],
-                    'row': {'connections': ['set', []]}}]))
-    return copy
-
-
 def file_has_keys(path: Path) -> bool:
     """Reads a server's file as text, since ovsdb-tool refuses a torn one."""
     with contextlib.suppress(OSError), open(path, 'rb') as file:
@@ -96,7 +74,7 @@ def read_agents_remote() -> str:
 def find_traces(database: str, schema: str,
                 servers: Sequence[str]) -> Iterator[str]:
     """Yields each sign that the cluster had keys, but not which keys."""
-    if schema and has_rows(schema) and rows_have_keys(schema):
+    if schema and rows.are_in(schema) and rows.have_keys(schema):
         yield f'{schema} is of a cluster with keys'
     lost = Path(database)
     for path in sorted(lost.parent.glob(f'{lost.stem}*')):

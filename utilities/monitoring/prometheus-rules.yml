@@ -43,7 +43,7 @@ groups:
     labels: {severity: critical}
     annotations:
       summary: This machine's database server could not write.
-      description: See "A full disk" in Documentation/howto/backup.rst.
+      description: See "A slow or full disk" in Documentation/howto/backup.rst.
   - alert: PvrdmaCertificateExpires
     expr: pvrdma_certificate_expiry_seconds < 14 * 86400
     labels: {severity: warning}

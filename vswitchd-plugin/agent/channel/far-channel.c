@@ -840,6 +840,10 @@ far_channel_awaits(struct channel *c)
         far->gone_at = 0;
         return false;
     }
+    if (grace_period_awaits(far->host)) {
+        far->gone_at = 0;       /* The database has the port's earlier host. */
+        return true;
+    }
     if (!far->gone_at) {
         far->gone_at = time_msec() + (is_vm ? VM_GONE_MS : GONE_MS);
         far_timers_wake(c);

@@ -27,6 +27,9 @@ static bool was_away;           /* The connection has broken since. */
 /* The hosts of the last reading, and in the period those still missing. */
 static struct sset known = SSET_INITIALIZER(&known);
 
+/* Those of them whose agents have written to the present database. */
+static struct sset present = SSET_INITIALIZER(&present);
+
 static long long int start;     /* Of the period. */
 static long long int end;       /* Of the period; 0: none is open. */
 
@@ -43,7 +46,6 @@ void
 grace_period_read(const struct ovsdb_idl *idl, const char *own_name)
 {
     const struct pvrec_host *row;
-    size_t n_present = 0;
 
     if (was_away && !uuid_is_zero(&own_row)
         && !pvrec_host_get_for_uuid(idl, &own_row)) {
@@ -51,18 +53,19 @@ grace_period_read(const struct ovsdb_idl *idl, const char *own_name)
     }
     was_away = false;
     uuid_zero(&own_row);
+    sset_clear(&present);
     if (!end) {
         sset_clear(&known);
     }
     PVREC_HOST_FOR_EACH (row, idl) {
         if (!strcmp(row->name, own_name)) {
             own_row = row->header_.uuid;
-        } else {
+        } else if (row->instance[0]) {
             sset_add(&known, row->name);
-            n_present++;
+            sset_add(&present, row->name);
         }
     }
-    if (end && n_present == sset_count(&known)) {
+    if (end && sset_count(&present) == sset_count(&known)) {
         end = start + MIN_MS;
     }
 }
@@ -133,4 +136,12 @@ bool
 grace_period_is_open(void)
 {
     return end != 0;
+}
+
+/* Has the database yet to hear from 'host'? */
+bool
+grace_period_awaits(const char *host)
+{
+    return end && sset_contains(&known, host)
+           && !sset_contains(&present, host);
 }

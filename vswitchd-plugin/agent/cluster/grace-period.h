@@ -11,6 +11,9 @@
  * the old database, a port that it lacks is not taken for deleted.  That also
  * holds for an agent that restarts meanwhile, by last-view.h.
  *
+ * A restored database counts too: utilities/cluster/rows.py gives each Host
+ * row a new UUID, and no instance.
+ *
  * Place: cluster.c drives it; the path rules and far channels ask it.
  *
  * Thread-safety: one thread. */
@@ -26,5 +29,6 @@ void grace_period_restore(const struct json *);
 bool grace_period_run(bool is_connected);
 void grace_period_wait(void);
 bool grace_period_is_open(void);
+bool grace_period_awaits(const char *host);
 
 #endif /* agent/cluster/grace-period.h */

@@ -119,7 +119,8 @@ handle_forget(struct unixctl_conn *conn, int argc OVS_UNUSED,
     }
 
     char *reply = xasprintf("restrictions of an earlier database dropped: "
-                            "%"PRIuSIZE, shash_count(get_rules("inherited")));
+                            "%"PRIuSIZE, shash_count(get_rules("inherited"))
+                            + shash_count(get_rules("inherited-hosts")));
     VLOG_INFO("%s", reply);
     appctl_reply(conn, reply);
     free(reply);
@@ -192,18 +193,20 @@ last_policy_configure(bool has_remote_)
     }
 }
 
-/* Applies each of 'rules' for which the database has no value, and adds it to
- * 'inherited'. */
-static void
-inherit(const struct shash *rules, struct json *inherited)
+/* Applies each rule in the member 'from' of the state for which the database
+ * has no value, and returns those rules. */
+static struct json *
+inherit(const char *from)
 {
+    struct json *inherited = json_object_create();
     const struct shash_node *node;
 
-    SHASH_FOR_EACH (node, rules) {
-        if (policy_rule_apply(node->name, node->data)) {
+    SHASH_FOR_EACH (node, get_rules(from)) {
+        if (!forget && policy_rule_apply(node->name, node->data)) {
             json_object_put(inherited, node->name, json_clone(node->data));
         }
     }
+    return inherited;
 }
 
 /* A Switch whose pvrdma-path has a wrong value keeps the last good one. */
@@ -304,21 +307,21 @@ save(struct json *new_state)
     state = new_state;
 }
 
-/* Returns the rules of earlier databases that stay in force beside those of
- * the one called 'database', and applies them. */
-static struct json *
-inherit_rules(const char *database)
+/* Applies the rules of earlier databases that stay in force beside those of
+ * the one called 'database', and adds them to 'new_state'. */
+static void
+inherit_rules(const char *database, struct json *new_state)
 {
     const struct json *old = state_file_member(state, "database", JSON_STRING);
     bool other = (old && json_string(old)[0]
                   && strcmp(json_string(old), database) != 0);
-    struct json *inherited = json_object_create();
+    struct json *rules = inherit(other ? "rules" : "inherited");
+    struct json *hosts = inherit(other ? "hosts" : "inherited-hosts");
+    size_t n = (shash_count(json_object(rules))
+                + shash_count(json_object(hosts)));
 
-    if (!forget) {
-        inherit(get_rules(other ? "rules" : "inherited"), inherited);
-    }
-
-    size_t n = shash_count(json_object(inherited));
+    json_object_put(new_state, "inherited", rules);
+    json_object_put(new_state, "inherited-hosts", hosts);
     if (n) {
         complaints_add(NULL, NULL, xasprintf(
             "the Pvrdma database is empty or another one than before, and "
@@ -326,7 +329,6 @@ inherit_rules(const char *database)
             "force: set them again, or drop them (ovs-appctl -t ovs-pvrdmad "
             "pvrdma/forget-policy)", n));
     }
-    return inherited;
 }
 
 /* Takes the policy from 'idl', if that shows all that concerns this host. */
@@ -348,7 +350,7 @@ last_policy_update(struct ovsdb_idl *idl)
     logical_ports_update(idl);
     audit_cluster(idl);
     keep_pins(idl);
-    json_object_put(new_state, "inherited", inherit_rules(database));
+    inherit_rules(database, new_state);
     keep_deleted();
 
     struct json *rules = policy_rules_collect();
@@ -356,6 +358,7 @@ last_policy_update(struct ovsdb_idl *idl)
     json_object_put(new_state, STATE_FILE_VERSION_KEY,
                     json_integer_create(STATE_FILE_POLICY_VERSION));
     json_object_put(new_state, "rules", rules);
+    json_object_put(new_state, "hosts", policy_rules_collect_hosts());
     json_object_put(new_state, "switches", note_switches());
     json_object_put(new_state, "remote", json_boolean_create(has_remote));
     json_object_put(new_state, "database",

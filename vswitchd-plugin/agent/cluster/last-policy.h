@@ -16,7 +16,12 @@
  *      "remote": true if external_ids:pvrdma-remote named the database,
  *      "switches": [the switches whose policy is known],
  *      "rules": {as in agent/cluster/policy-rules.h},
- *      "inherited": {those rules that an earlier database had}}
+ *      "inherited": {those rules that an earlier database had},
+ *      "hosts", "inherited-hosts": {the same for the kind "hosts"; optional}}
+ *
+ * The last two keep a VM's port from going to the first host that reaches an
+ * empty database.  They stand apart because agents up to 0.7.0 refuse a file
+ * with such a rule in "rules".
  *
  * A host that has a Pvrdma database, but does not know the policy of a switch,
  * holds that switch's new connections back.  A database with another Global

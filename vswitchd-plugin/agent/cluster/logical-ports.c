@@ -137,6 +137,7 @@ add_hosts(struct logical_port *lp, const struct pvrec_port *row,
     if (sw && sw->n_hosts && !sw->created_by[0]
         && sset_find_and_delete(&lp->hosts, CLAIMS_ALL_HOSTS)) {
         sset_add_array(&lp->hosts, sw->hosts, sw->n_hosts);
+        lp->has_all_hosts = true;
     }
     if (row->requested_host) {
         sset_add(&lp->hosts, row->requested_host);

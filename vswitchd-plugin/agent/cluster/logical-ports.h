@@ -36,6 +36,7 @@ struct logical_port {
     struct sset allowed_peers;  /* Empty: all. */
     char *requested_host;       /* Or NULL. */
     struct sset hosts;          /* Among which it follows its VM; or empty. */
+    bool has_all_hosts;         /* Were the switch's hosts put in for "*"? */
     char *group;                /* Its port group, or NULL. */
     bool is_operators;          /* Has the database an operator's row? */
 };

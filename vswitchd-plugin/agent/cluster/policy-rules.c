@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "agent/cluster/claims.h"
 #include "agent/cluster/cluster.h"
 #include "agent/cluster/logical-ports.h"
 #include "agent/config/policy.h"
@@ -19,7 +20,9 @@
 #include "openvswitch/shash.h"
 #include "util.h"
 
-enum rule_kind { RULE_PEERS, RULE_GIDS, RULE_VLAN, RULE_PATH, RULE_GROUP };
+enum rule_kind {
+    RULE_PEERS, RULE_GIDS, RULE_VLAN, RULE_PATH, RULE_GROUP, RULE_HOSTS
+};
 
 /* A rule, parsed. */
 struct rule {
@@ -32,6 +35,7 @@ struct rule {
 static const char *const kind_names[] = {
     [RULE_PEERS] = "peers\t", [RULE_GIDS] = "gids\t",
     [RULE_VLAN] = "vlan\t", [RULE_PATH] = "path\t", [RULE_GROUP] = "group\t",
+    [RULE_HOSTS] = "hosts\t",
 };
 
 static void
@@ -104,7 +108,28 @@ put_groups(struct json *rules)
     sset_destroy(&named);
 }
 
-/* Returns the rules that are in force. */
+/* Returns the rules of the kind "hosts" that are in force. */
+struct json *
+policy_rules_collect_hosts(void)
+{
+    struct json *rules = json_object_create();
+    const struct shash_node *node;
+
+    SHASH_FOR_EACH (node, logical_ports_get_all()) {
+        const struct logical_port *lp = node->data;
+
+        /* Each VM would otherwise repeat all hosts of its switch. */
+        if (lp->has_all_hosts) {
+            put_rule(rules, RULE_HOSTS, node->name, json_array_create_1(
+                json_string_create(CLAIMS_ALL_HOSTS)));
+        } else {
+            put_list(rules, RULE_HOSTS, node->name, &lp->hosts);
+        }
+    }
+    return rules;
+}
+
+/* Returns the other rules that are in force. */
 struct json *
 policy_rules_collect(void)
 {
@@ -229,8 +254,10 @@ policy_rule_apply(const char *key, const struct json *values)
     }
 
     struct sset *list = (rule.kind == RULE_PEERS ? &lp->allowed_peers
+                         : rule.kind == RULE_HOSTS ? &lp->hosts
                          : &lp->allowed_gids);
-    if (!sset_is_empty(list)) {
+    if (!sset_is_empty(list)
+        || (rule.kind == RULE_HOSTS && lp->is_operators)) {
         return false;
     }
     for (size_t i = 0; i < json_array_size(values); i++) {

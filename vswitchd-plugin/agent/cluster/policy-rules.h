@@ -14,6 +14,7 @@
  *     "gids   SWITCH  PORT": ["::ffff:10.0.0.1"]
  *     "vlan   SWITCH  PORT": ["20"]
  *     "group  SWITCH  PORT": ["storage"]
+ *     "hosts  SWITCH  PORT": ["h1", "h2"], among which it follows its VM
  *     "path   SWITCH      ": ["tcp"]
  *
  * Place: agent/cluster/last-policy.c.
@@ -28,6 +29,7 @@
 struct json;
 
 struct json *policy_rules_collect(void);
+struct json *policy_rules_collect_hosts(void);
 bool policy_rules_are_valid(const struct json *);
 bool policy_rule_apply(const char *key, const struct json *values);
 
