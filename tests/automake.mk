@@ -174,7 +174,6 @@ TESTSUITE_HELPERS = \
 	tests/system/multihost/join.py \
 	tests/system/multihost/keys.py \
 	tests/system/multihost/scale.py \
-	tests/system/multihost/maintenance.py \
 	tests/system/multihost/operations.py \
 	tests/system/multihost/far-backlog.py \
 	tests/system/multihost/far-bindings.py \
@@ -569,7 +568,10 @@ EXTRA_DIST += \
 	tests/overlap/ends.py \
 	tests/overlap/events.py \
 	tests/overlap/rounds.py \
-	tests/overlap/run
+	tests/overlap/run \
+	tests/site/bed.py \
+	tests/site/procedures.py \
+	tests/site/run
 
 # A guest that goes on in another process.
 noinst_PROGRAMS += tests/verbs-traveller

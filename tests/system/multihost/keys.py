@@ -66,25 +66,8 @@ def test_page():
     cluster('enable 10.1.0.1 --no-keys', 'founded with keys', status=1)
 
 
-def test_restore():
-    """The commands of howto/backup, for one server."""
-    def follow(block, without=''):
-        on('h1', *PLAIN, 'sh', '-ec', block[1].replace(without, '')
-           .replace('10.0.0.1 10.0.0.2 10.0.0.3', '10.1.0.1')
-           .replace('/run/openvswitch', '$OVS_RUNDIR')
-           .replace('/etc/openvswitch', '$OVS_DBDIR'))
-
-    backup, apply, lose, found, *_ = howto_blocks('backup.rst')
-    follow(backup)
-    for without in '', '--schema=rows.db':
-        follow(lose)
-        follow(found, without)
-        assert attempt('ovsdb-client', 'list-dbs', 'tcp:10.1.0.1:6646',
-                       host='h2').returncode
-        follow(apply, '--wait=hosts')
-        ctl('h2', 'show', 'dvs0')
-
-    # Only the agent's setting is left of the cluster.
+def test_lost():
+    """Only the agent's setting is left of the cluster."""
     remote = 'Open_vSwitch . external_ids'
     vsctl(f'set {remote}:pvrdma-remote=ssl:10.1.0.3:6646', host='h3')
     cluster('start 10.1.0.3', 'agent expects keys', status=1, host='h3')

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # Copyright (c) 2026 The ovs-pvrdma authors.
-"""Changes, outages and restores of a defined switch, with agents and traffic.
+"""Changes and outages of a defined switch, with agents and traffic.
 
 usage: operations.py TEST...
 """
@@ -8,10 +8,8 @@ import json
 import os
 import re
 import shutil
-import signal
 import subprocess
 import sys
-import time
 from pathlib import Path
 
 sys.dont_write_bytecode = True
@@ -19,7 +17,7 @@ from central import (   # noqa: E402
     DEFINITION, SANDBOX, agent, change, exact, peer, ports, verdict)
 from commands import ctl, on, run_tests, vsctl, wait_for  # noqa: E402
 from ctl import howto_blocks, libexec, refused, warned  # noqa: E402
-from far import ended, pid_of, restart, stop  # noqa: E402
+from far import ended, restart, stop  # noqa: E402
 from verbs_peer import Stream, connect, talk    # noqa: E402
 
 SERVERS = 'h1', 'h2', 'h3'
@@ -188,54 +186,6 @@ def test_removal():
             rping.terminate()
 
 
-def follow(text, commands):
-    """Runs a block of the manual where 'text' says, with the sandbox's
-    directories and addresses."""
-    for host in {'the first': SERVERS[:1], 'each': SERVERS, 'that': ['h3'],
-                 'each other': SERVERS[1:]}[
-                     re.search('.*On (.*) server$', text)[1]]:
-        on(host, 'sh', '-ec', commands.replace('10.0.0.', '10.1.0.')
-           .replace('/run/openvswitch', '$OVS_RUNDIR')
-           .replace('/etc/openvswitch', '$OVS_DBDIR'))
-
-
-def test_backup():
-    def lengthen_log():
-        for i in range(40):
-            ctl(f'portgroup-set dvs0 storage max-qp={1000 + i}')
-        change('port-add dvs0 later host=h1')
-
-    h1, h2 = (on(host, 'ovs-vsctl', 'get', 'Open_vSwitch', '.',
-                 'external_ids:system-id').strip() for host in ('h1', 'h2'))
-    backup, undo, *restore, _ = howto_blocks('backup.rst')
-    text = ctl('export')
-    with exact(pair()):
-        follow(*backup)
-        change('port-add dvs0 typo host=h1')
-        follow(*undo)
-        assert ctl('export') == text and ports('h1') == ['vm1']
-
-        lengthen_log()
-        for block in restore:
-            follow(*block)
-        assert ctl('export') == text and ports('h1') == ['vm1']
-
-        # With the exported file alone, and an agent that comes late.
-        lengthen_log()
-        late = pid_of('h2', 'ovs-pvrdmad')
-        os.kill(late, signal.SIGSTOP)
-        for where, commands in restore[:-1]:
-            follow(where, commands.replace('--schema=rows.db', ''))
-        ctl(f'wait-until Host {h1}')
-        time.sleep(1.5)         # Longer than a deleted port is awaited.
-        os.kill(late, signal.SIGCONT)
-        ctl(f'wait-until Host_Private {h1} -- wait-until Host_Private {h2}')
-        follow(*undo)
-        assert ctl('export') == text and ports('h1') == ['later', 'vm1']
-    change('port-set dvs0 vm1 peers=nobody')
-    assert verdict('h1', 'vm1', '10.0.20.2') == 'none'
-
-
 def test_election():
     def cluster(host, words):
         return on(host, 'sh', '-c', f'pvrdma-cluster {words} 2>&1',
@@ -280,7 +230,8 @@ def test_full_disk():
     on('h3', libexec('pvrdma-write-metrics'), 'metrics.prom')
     assert 'file_damaged 1\n' in Path('metrics.prom').read_text()
     shutil.copy(file, 'damaged.db')
-    follow(*howto_blocks('backup.rst')[-1])
+    on('h3', 'sh', '-ec', howto_blocks('backup.rst')[-1][1]
+       .replace('/run/openvswitch', '$OVS_RUNDIR'))
     assert not cluster('check')
 
     fail_writes()

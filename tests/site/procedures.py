@@ -1,0 +1,295 @@
+# SPDX-License-Identifier: Apache-2.0
+# Copyright (c) 2026 The ovs-pvrdma authors.
+"""The procedures of howto/cluster, upgrading, backup and maintenance.
+
+A procedure's docstring is its title.  Site.check() follows each."""
+import re
+import shutil
+import time
+
+import versions
+from bed import (AGENT, NEW, SANDBOX, SERVERS, Guest, Pod, holder_of, id_of,
+                 install, install_anew, sh)
+from commands import attempt, ctl, on, stopped, vsctl, wait_for
+from far import kill
+
+ALL = []
+
+
+def procedure(function):
+    ALL.append(function)
+    return function
+
+
+def enable(site, *hosts):
+    site.type('cluster', '^pvrdma-cluster enable', *hosts)
+
+
+def restart_server(site, host):
+    sh(host, 'pvrdma-cluster stop')
+    enable(site, host)
+
+
+@procedure
+def founding(site):
+    """three hosts and servers are set up with keys"""
+    site.type('cluster', 'keys h1 h2 h3', 'h1')
+    enable(site, *SERVERS)
+    site.type('cluster', 'host-join ssl', *SERVERS)
+    site.type('cluster', 'allow-options', 'h1')
+    site.type('cluster', 'set-connection', 'h1')
+    for name, host in zip(('va', 'vb', 'vc'), SERVERS):
+        site.vms[name] = Guest(name, host, '*')
+    ends = [*site.vms.values(), Pod('web', 'h2', '10.8.0.1')]
+    for i, end in enumerate(ends):
+        for other in ends[:i]:
+            site.connect(end, other)
+
+
+@procedure
+def upgrade(site):
+    """the last release is upgraded host by host"""
+    for host in *SERVERS, 'h4':
+        install(host, NEW)
+        versions.restart(host, AGENT, NEW)
+        versions.check_agent(host, NEW)
+        for vm in site.vms.values():
+            if vm.host == host:
+                vm.device.reload()
+        ctl('sync')
+        site.check_traffic()
+    site.type('upgrading', 'convert', 'h2')
+
+    # A renewal of the certificates needs the same restarts.
+    site.type('cluster', 'keys h1 h2 h3', 'h1')
+    for host in SERVERS:
+        restart_server(site, host)
+
+
+@procedure
+def mistake(site):
+    """a mistake is undone by the exported file"""
+    before = ctl('export')
+    assert not (said := site.type('backup', 'export >')), said
+    site.type('cluster', 'protect-traffic=true ', 'h1',
+              edits=[('(?s)switch-add .* h3 ', '')])
+    vsctl('wait-until Port vm1 tag=20')
+    site.type('backup', '--dry-run apply')
+    assert ctl('export') == before and 'vm1' not in vsctl('list-ports dvs0')
+
+
+def recover(site, number, *edits):
+    """After the backup a VM moves, and a pod's address goes to another host.
+    The agent of the VM's new host is the last to find the new database."""
+    vm = site.vms['va']
+    early, late = ('h1', 'h2') if vm.host == 'h1' else ('h2', 'h1')
+    gone = Pod('gone', late, f'10.8.{number}.1')
+    site.type('backup', 'export >')
+    gone.delete()
+    vm.migrate(late)
+    site.connect(Pod(f'heir{number}', early, gone.address), site.vms['vc'])
+    site.connect(Pod(f'new{number}', late, f'10.8.{number}.2'), site.vms['vc'])
+    ctl(f'--wait=hosts port-add dvs0 later host={id_of("h3")}')
+    site.check_traffic()
+
+    # Release 0.7.0 would fail for the loss of its keys first.
+    keys = [('start', 'start --private-key=/etc/pvrdma/key.pem --certificate='
+             '/etc/pvrdma/cert.pem --ca-cert=/etc/pvrdma/ca.pem')
+            ] * (' 0.7.0' in sh('h1', 'pvrdma-ctl --version'))
+    site.type('backup', 'pvrdma-cluster.lost')
+    with stopped(versions.pid_of(late, AGENT)):
+        site.type('backup', '--schema', edits=[*edits, *keys])
+        site.type('backup', 'start [0-9. ]*$', edits=keys)
+        for host in early, 'h3':
+            await_agent(host)
+
+        # A deleted port is awaited for 1 s, and a VM's port for 15 s.
+        time.sleep(17 if site.is_long else 1.5)
+    await_agent(late)
+    site.type('backup', ' sync$')
+    enable(site, *SERVERS)
+    site.check_traffic()
+    assert holder_of('va') == id_of(late)
+
+
+def await_agent(host):
+    """Only the agent writes its hostname again."""
+    ctl(f'wait-until Host {id_of(host)} -- set Host {id_of(host)} hostname=x')
+    ctl(f'wait-until Host {id_of(host)} hostname!=x')
+
+
+@procedure
+def by_rows(site):
+    """a lost cluster is restored from its rows"""
+    before = ctl('export')
+    leader = wait_for('a leader', lambda: [
+        host for host in SERVERS
+        if 'Role: leader' in site.type('cluster', 'cluster status', host)])
+    site.type('cluster', 'election-timer', *leader)
+    recover(site, 1)
+    assert ctl('export') == before
+    assert 'later' not in vsctl('list-ports dvs0', host='h3')
+    assert 'dvs0' in site.type('cluster', '--db=ssl', 'h2')
+
+
+@procedure
+def by_file(site):
+    """a lost cluster is filled from the exported file"""
+    before = ctl('export')
+    recover(site, 2, ('--schema=rows.db', ''))
+    versions.restart('h3', AGENT, NEW)
+    await_agent('h3')
+    site.check_traffic()
+    site.type('backup', '^pvrdma-ctl apply')
+    assert ctl('export') == before
+    ctl('sync')
+    assert 'later' in vsctl('list-ports dvs0', host='h3')
+    ctl(f'--wait=hosts port-add dvs0 later host={id_of("h3")}')
+
+
+@procedure
+def lost_server(site):
+    """a server loses its disk"""
+    site.type('backup', 'compact')
+    kill('h2', 'pvrdma-db')
+    sh('h2', 'rm /etc/openvswitch/pvrdma-cluster.*')
+    enable(site, 'h2')
+    assert sh('h1', 'pvrdma-cluster status').count(' at ssl:') == 3
+
+
+@procedure
+def reinstall(site):
+    """a host and server is reinstalled"""
+    vm, old_id = site.vms['vc'], [('OLD-ID', id_of('h3'))]
+    ports = vsctl('list-ports dvs0', host='h3')
+    vm.migrate('h2')
+    sh('h3', 'pvrdma-cluster stop')
+    install_anew('h3', NEW)
+    site.type('maintenance', 'echo OLD-ID', edits=old_id)
+    site.type('maintenance', 'keys h3', edits=old_id)
+    site.type('maintenance', 'cluster enable')
+    site.type('maintenance', 'host-join')
+    assert vsctl('list-ports dvs0', host='h3') == ports
+    assert not vsctl('get-ssl', host='h3') and holder_of('vc') == id_of('h2')
+    vm.migrate('h3')
+
+
+@procedure
+def clone(site):
+    """a clone becomes a further host"""
+    on('', 'link-cut', 'h4')
+    versions.stop('h4', AGENT)
+    for pattern in '*.state', 'pvrdma-cluster.*', 'pvrdma/*.pem', '*/*.conf':
+        for path in (SANDBOX / 'h3').glob(pattern):
+            shutil.copy(path, str(path).replace('/h3/', '/h4/'))
+    sh('h3', 'ovsdb-client backup Open_vSwitch >conf.backup')
+    sh('h4', 'ovsdb-client restore Open_vSwitch <conf.backup')
+
+    # The sandbox's hosts have their /etc at different paths.
+    ids = vsctl('get Open_vSwitch . external_ids', host='h4')
+    vsctl('--no-wait', 'set', 'Open_vSwitch', '.',
+          'external_ids=' + ids.replace('/h3/', '/h4/'), host='h4')
+    versions.start('h4', AGENT, NEW)
+
+    site.type('maintenance', 'random/uuid')
+    on('', 'link-restore', 'h4')
+    assert 'new private key' in sh('h1', 'pvrdma-cluster keys h4')
+    site.hosts.append('h4')
+    assert 'may not define' in site.type('cluster', 'host-join ssl', 'h4')
+    site.type('cluster', 'dvs0 h4', 'h3')
+    ctl('sync')
+    site.vms['vb'].migrate('h4')
+    refusal = attempt('pvrdma-ctl', 'host-drain', 'h1', host='h4').stderr
+    assert 'on a server' in refusal and '{' not in refusal, refusal
+
+
+@procedure
+def maintenance(site):
+    """a host is taken down for maintenance"""
+    def follow(pattern):
+        assert 'warning' not in site.type('maintenance', pattern)
+
+    def virsh(host):
+        assert site.read('maintenance', f'vm1 qemu.*//{host}/')[0] == [vm.host]
+        vm.migrate(host)
+
+    def expect(**hosts):
+        wait_for(str(hosts), lambda: all(holder_of(port) == id_of(host)
+                                         for port, host in hosts.items()))
+
+    vm = Guest('vm1', 'h1')
+    site.connect(vm, site.vms['vc'])
+    ctl('--wait=hosts port-add dvs0 app1 host=h1')
+    follow('host-list')
+    follow('host=h1,h2')
+    site.read('maintenance', 'pvrdma-vm@vm1')   # migrate() starts the device.
+    follow('doctor vm1')
+    virsh('h2')
+    for host in 'h1', 'h2':
+        vsctl('--no-wait add-port dvs0 both -- set Interface both type=pvrdma',
+              host=host)
+        expect(both='h1')
+    follow('host-drain')
+    expect(vm1='h2', app1='h2', both='h2')
+
+    versions.stop('h1', AGENT)
+    sh('h1', 'pvrdma-cluster stop')
+    site.check_traffic()
+    assert 'FAIL' in on('h2', 'pvrdma-ctl', 'doctor', check=False)
+    enable(site, 'h1')
+    versions.start('h1', AGENT, NEW)
+    ctl('sync')
+    failure, = re.findall('FAIL.*', site.type(
+        'maintenance', 'doctor$', edits=[('^', '! ')]))
+    assert re.search('both is down.* this host is drained', failure), failure
+    follow('host-undrain')
+    expect(vm1='h2', app1='h1', both='h1')
+    virsh('h1')
+    vsctl('del-port both', host='h2')
+
+
+@procedure
+def new_address(site):
+    """a host gets a new address"""
+    sh('h4', """echo 1 >/proc/sys/net/ipv4/conf/eth0/promote_secondaries
+        ip address add 10.1.0.14/24 dev eth0
+        ovs-vsctl set Open_vSwitch . external_ids:pvrdma-encap-ip=10.1.0.14""")
+    ctl(f'wait-until Host {id_of("h4")} encap_ip=10.1.0.14')
+    sh('h4', 'ip address delete 10.1.0.4/24 dev eth0')
+
+
+@procedure
+def removal(site):
+    """the first host of a VM is removed"""
+    ctl('--wait=hosts port-set dvs0 vb host=h4,*')
+    site.vms['vb'].migrate('h2')
+    sh('h1', re.search('(?m)^    .*', sh('h4', 'pvrdma-ctl host-leave'))[0])
+    site.hosts.remove('h4')
+    assert id_of('h4') not in ctl('list Host -- list Switch')
+
+
+@procedure
+def by_hand(site):
+    """a host with a readable id joins by hand"""
+    site.type('cluster', 'system-id=h1\n', 'h4', edits=[('h1', 'h4')])
+    sh('h1', 'pvrdma-cluster keys h4')
+    site.type('cluster', 'pvrdma-encap-ip', 'h4',
+              edits=[('h1', 'h4'), ('ip=10.1.0.1', 'ip=10.1.0.14')])
+    ctl('wait-until Host_Private h4')
+    ctl('--wait=hosts switch-add-host dvs0 h4')
+    site.hosts.append('h4')
+    site.vms['vb'].migrate('h4')
+
+
+@procedure
+def accounts(site):
+    """each request ran once, and each block was typed"""
+    for pair in site.pairs:
+        pair.tell('run', 0)
+    site.check_traffic(has_ended=True)
+    site.pairs.clear()
+
+    # join.py types the lab, and ctl-file.py applies the file.
+    for pattern in '--no-keys', '^pvrdma-definition':
+        site.read('cluster', pattern)
+    assert not site.untyped, site.untyped
