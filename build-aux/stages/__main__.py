@@ -59,12 +59,18 @@ def read(path: Path) -> str:
     return path.read_text(encoding='utf-8') if path.exists() else ''
 
 
-def print_times(plan: Sequence[Stage], directory: Path) -> None:
+def print_stage_times(plan: Sequence[Stage], directory: Path) -> None:
+    total = 0.0
     print(f'\n{"Stage":<24}{"seconds":>8}{"processor seconds":>19}')
     for stage in plan:
         if times := read(directory / f'{stage.name}.time').split():
+            total += float(times[1])
             print(f'{stage.name:<24}{float(times[0]):8.0f}'
                   f'{float(times[1]):19.0f}')
+    print(f'{"All":<32}{total:19.0f}')
+
+
+def print_case_times(plan: Sequence[Stage], directory: Path) -> None:
     cases = [line.split(' ', 1) for stage in plan
              for line in read(directory / f'{stage.name}.cases').splitlines()]
     lines = [f'{seconds:>7} s  {case}\n' for seconds, case
@@ -101,7 +107,8 @@ def check(options: argparse.Namespace, directory: Path) -> int:
     os.environ.update(PVRDMA_FULL='yes' if is_full else 'no',
                       ALL='--all' * is_full)
     run_make(plan, len(plan), directory)
-    print_times(plan, directory)
+    print_stage_times(plan, directory)
+    print_case_times(plan, directory)
     print(f'All stages took {time.monotonic() - started:.0f} s.', flush=True)
 
     (BUILD / 'results').write_text(gather_results(plan, directory),
@@ -116,6 +123,8 @@ def prepare(options: argparse.Namespace, directory: Path) -> int:
     n_steps = len(plan) + bool(options.then)
     if run_make(plan, n_steps, directory):
         return 1
+    if is_ci():
+        print_stage_times(plan, directory)
     if options.then:
         print(f'[{n_steps}/{n_steps}] {options.then}')
     return 0

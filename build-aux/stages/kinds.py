@@ -12,7 +12,7 @@ from .table import CI_TIERS, REST, Stage
 
 SKIPPED = 77
 CONFORMANCE = 'tests/conformance/test-conformance'
-FUZZ_S, LONG_FUZZ_S = 2, 120
+FUZZ_S, LONG_FUZZ_S = 1, 120
 SANITIZER_OPTIONS = ('ASAN_OPTIONS=detect_leaks=1:abort_on_error=0',
                      'UBSAN_OPTIONS=print_stacktrace=1',
                      'TSAN_OPTIONS=halt_on_error=0:exitcode=66')

@@ -31,7 +31,7 @@
  *                           status=S ms=T
  *     verify I N SIZE [M]   whether the memory holds the last of N WRITEs, if
  *                           up to M came after them: bad=B counter=C
- *     enough                ends a "mix" or a "wait" before its time
+ *     enough [N]            ends a "mix" or a "wait" before its time
  *     state I               state=S
  *     fail I                takes it to ERR
  *     reset I               to RESET: it may be connected again
@@ -101,16 +101,24 @@ idle(void)
     }
 }
 
+/* The N of "enough N": how many messages the sender has completed. */
+static uint64_t n_announced;
+
 /* Was "enough" said while we were at something? */
 bool
 had_enough(void)
 {
     static unsigned int n_calls;
     struct pollfd pfd = { .fd = STDIN_FILENO, .events = POLLIN };
-    char line[16];
+    char line[32];
 
-    return ++n_calls % 64 == 0 && poll(&pfd, 1, 0) > 0
-           && fgets(line, sizeof line, stdin) && !strcmp(line, "enough\n");
+    if (++n_calls % 64 || poll(&pfd, 1, 0) <= 0
+        || !fgets(line, sizeof line, stdin)
+        || strncmp(line, "enough", strlen("enough"))) {
+        return false;
+    }
+    n_announced = strtoull(line + strlen("enough"), NULL, 10);
+    return true;
 }
 
 /* Objects by the number. */
@@ -369,8 +377,11 @@ wait_messages(struct peer *p, uint64_t n, uint32_t size, uint64_t ms)
     char from[INET6_ADDRSTRLEN] = "";   /* Datagrams: the last one's GID. */
     uint32_t key = 0;
 
+    n_announced = 0;
     while (status == IBV_WC_SUCCESS && done < n
-           && (now_ms() - start < ms || now_ms() - last < QUIET_MS)) {
+           && (now_ms() - start < ms
+               || now_ms() - last < (done && done == n_announced
+                                      ? SURPLUS_MS : QUIET_MS))) {
         struct ibv_wc wc;
 
         if (ibv_poll_cq(p->cq, 1, &wc) <= 0) {
@@ -555,7 +566,7 @@ run_command(const char *line)
         hog(line[0] == 'h');
     } else if (!strcmp(line, "fork\n")) {
         fork_child();
-    } else if (!strcmp(line, "enough\n")) {
+    } else if (!strncmp(line, "enough", strlen("enough"))) {
         return;                 /* It came too late. */
     } else {
         run_peer(line);

@@ -18,6 +18,7 @@
 #define DRAIN_ERROR "error the last requests did not complete"
 
 #define QUIET_MS 1000           /* After which nothing more is to come. */
+#define SURPLUS_MS 100          /* The same if all that was sent has come. */
 
 struct peer {
     struct ibv_qp *qp;

@@ -518,7 +518,7 @@ run_qp_command(const char *line)
     } else if (sscanf(line, "wait 0 %llu %u %llu", &n, &size, &ms) == 3
                && size <= MAX_SIZE) {
         start_traffic(false, true, size, ms);
-    } else if (!strcmp(line, "enough\n")) {
+    } else if (!strncmp(line, "enough", strlen("enough"))) {
         ram->until_ms = clock_ms();
     } else if (sscanf(line, "%7s 0 %u %llu %llu %u", word, &size, &ms, &addr,
                       &rkey) == 5

@@ -9,6 +9,7 @@ Runs in a sandbox with the hosts h1 and h2; the programs are
 tests/programs/verbs-peer.c.
 """
 import contextlib
+import functools
 import json
 import os
 import re
@@ -31,7 +32,12 @@ FLUSHED = 5                     # IBV_WC_WR_FLUSH_ERR
 WITHIN_S = 5                    # Five times the promise, a second.
 TUNNEL_PORTS, DIRECT_PORTS = [7471], range(7500, 7756)
 
+# Precedes a peer whose traffic only accompanies an event.  Unless the peer
+# sleeps after an empty poll, it takes all processor time until the event ends.
+PAUSING = [] if FULL else ["env", "PVRDMA_PEER_PAUSE_US=2000"]
 
+
+@functools.cache
 def rundir(host):
     return on(host, "printenv", "OVS_RUNDIR").strip()
 
@@ -43,8 +49,9 @@ def limit_descriptors(pid, n):
                    check=True, user=owner.st_uid, group=owner.st_gid)
 
 
-def peer(port):
-    return Peer(port, ["on", port[:2], "pvrdma-run", "--port", port, "--"])
+def peer(port, *prefix):
+    return Peer(port, [*prefix, "on", port[:2], "pvrdma-run", "--port", port,
+                       "--"])
 
 
 def pid_of(host, daemon):
@@ -139,7 +146,8 @@ def exact_meanwhile(source="h1p1", target="h2p1", seconds=60):
     """Nothing between the two ports, whose QPs are up before, is lost, doubled
     or damaged, either way, while the body runs, which takes less than so many
     seconds."""
-    pairs = [(peer(source), peer(target)) for _ in range(2)]
+    pairs = [(peer(source, *PAUSING), peer(target, *PAUSING))
+             for _ in range(2)]
     (a, b), (d, c) = pairs
     (qa, qb), (qd, qc) = (connect(*ends) for ends in pairs)
     talk(a, qa, b, qb)

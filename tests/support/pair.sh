@@ -7,6 +7,10 @@
 # pv_scale SECONDS: prints that time limit multiplied by PVRDMA_TIME_FACTOR, in
 # whole seconds.
 pv_scale() {
+    case ${PVRDMA_TIME_FACTOR+.}$1 in
+    *[!0-9]*) ;;
+    *) echo "$1"; return ;;
+    esac
     LC_ALL=C awk -v seconds="$1" -v factor="${PVRDMA_TIME_FACTOR-1}" 'BEGIN {
         if (factor !~ /^[0-9]+(\.[0-9]+)?$/ || factor + 0 < 1) {
             print "PVRDMA_TIME_FACTOR: \"" factor "\" is not a decimal " \
@@ -41,7 +45,8 @@ pv_gone() {
 
 # pv_ended PID: PID, a child of ours, runs no longer (a zombie does not).
 pv_ended() {
-    case $(sed 's/.*) //' "/proc/$1/stat" 2>/dev/null) in
+    read -r pv_stat 2>/dev/null <"/proc/$1/stat" || pv_stat=
+    case ${pv_stat##*) } in
     '' | Z* | X*) return 0 ;;
     *) return 1 ;;
     esac
@@ -135,37 +140,29 @@ pv_pair() {
 }
 
 # pv_perftest_options PROGRAM: prints a line for each variation that PROGRAM
-# lists in its help.  With PVRDMA_BRIEF=yes only one; without PVRDMA_FULL=yes
-# also for others than ib_send_*, which go the same ways.
+# lists in its help.  Only one with PVRDMA_BRIEF=yes, or without
+# PVRDMA_FULL=yes.
 pv_perftest_options() {
     "$1" -h >help.out 2>&1
     # Message sizes are where there is a choice of them.
     pv_size=
     pv_lists '-s, --size' && pv_size=' -s 4096'
-    case $1,$PVRDMA_BRIEF,$PVRDMA_FULL in
-    *,yes,* | ib_[!s]*,*,no | ib_[!s]*,*,)
+    if test "$PVRDMA_BRIEF" = yes || test "$PVRDMA_FULL" != yes; then
         printf '%s\n' "-n 100$pv_size"
-        return ;;
-    esac
-    pv_time=1 pv_few=' -n 10'
-    if test "$PVRDMA_FULL" = yes; then
-        pv_time=10 pv_few=' -n 100'
+        return
     fi
-    # A latency program calibrates itself for each size: that takes long.
-    case $1,$PVRDMA_FULL in
-    *_bw,* | *_lat,yes) pv_option '-a, --all' "-a$pv_few" ;;
-    esac
+    pv_option '-a, --all' '-a -n 100'
     pv_option '-b, --bidirectional' "-b$pv_size"
     pv_option '-e, --events' "-e$pv_size"
     pv_option '-q, --qp=' "-q 16$pv_size"
     pv_option '--use-srq' "--use-srq$pv_size"
     pv_option '-I, --inline' '-I 128 -s 128'
-    pv_option '-D, --duration' "-D $pv_time$pv_size"
+    pv_option '-D, --duration' "-D 10$pv_size"
     pv_option '-c, --connection=.*UC' "-c UC$pv_size"
-    if test "$PVRDMA_FULL" = yes && pv_lists '-a, --all'; then
-        pv_option '-b, --bidirectional' "-b -a$pv_few"
+    if pv_lists '-a, --all'; then
+        pv_option '-b, --bidirectional' '-b -a -n 100'
         pv_option '-q, --qp=' '-q 16 -a -n 20'
-        pv_option '-c, --connection=.*UC' "-c UC -a$pv_few"
+        pv_option '-c, --connection=.*UC' '-c UC -a -n 100'
     fi
 }
 

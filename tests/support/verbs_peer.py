@@ -82,8 +82,9 @@ class Receiver:
         self.b = b
         b.start("wait", qb, 10 ** 9, size, (seconds + scaled(100)) * 1000)
 
-    def end(self):
-        self.b.start("enough")
+    def end(self, n_sent=0):
+        """It ends sooner if it knows 'n_sent', and has just so many."""
+        self.b.start("enough", n_sent)
         return self.b.answer(90)
 
 
@@ -96,7 +97,8 @@ class Stream:
         a.start("send", qa, 0, size, seconds * 1000)
 
     def end(self):
-        return self.a.answer(), self.receiver.end()
+        sent = self.a.answer()
+        return sent, self.receiver.end(0 if sent["status"] else sent["done"])
 
     def end_exact(self):
         """Nothing was lost, doubled or damaged."""
@@ -129,7 +131,7 @@ class Mix:
     def end(self, timeout=60):
         """Returns what was sent, received, and what the memory holds."""
         sent = self.a_end or self.a.answer(timeout)
-        got = self.receiver.end()
+        got = self.receiver.end(0 if sent["status"] else sent["sends"])
         return sent, got, self.b("verify", self.qb, sent["writes"], self.size)
 
     def end_exact(self):

@@ -18,7 +18,7 @@ from concurrent.futures import ThreadPoolExecutor
 sys.dont_write_bytecode = True
 import network_faults as net  # noqa: E402
 from commands import appctl, ctl, scaled, vsctl, wait_for  # noqa: E402
-from far import metric, peer  # noqa: E402
+from far import FULL, metric, peer  # noqa: E402
 from streams import beside, pod, relay_finding  # noqa: E402
 from verbs_peer import Mix, connect  # noqa: E402
 
@@ -106,6 +106,7 @@ FAULTS = {
     'firewall closes ports': (lambda: defeat_direct(
         'tcp dport 7500-7755', 'firewall drops'), 0.5),
 }
+SHORT_RUN = 'loss', 'short outage', 'firewall resets'
 
 
 def start_pairs(kind):
@@ -142,7 +143,8 @@ def main(kind):
     assert re.search(rf'stream \d+\.0 to h2p1 of h2: {name}, 10\.\S+ to '
                      r'10\.\S+\.2:7\d{3}, rtt [\d.]+ ms, \d+ retransmissions',
                      appctl('pvrdma/show'))
-    for title, (fault, seconds) in FAULTS.items():
+    for title in FAULTS if FULL else SHORT_RUN:
+        fault, seconds = FAULTS[title]
         print(time.strftime('%T'), title, flush=True)
         survive(pairs, fault, seconds)
         await_kind(name)
