@@ -96,10 +96,12 @@ def boot_and_ping(bed, root, manager):
         port.configure('dhcp=true', f'ip={port.ip}/24')
 
         # An installation in a running guest needs no reboot.
-        guest.run('systemctl stop pvrdma-nic@*; ip address flush scope global;'
-                  'rmmod rdma_ucm vmw_pvrdma; dpkg-trigger --no-await /boot; '
-                  'dpkg --triggers-only ovs-pvrdma-guest')
-        rping(guest)
+        if bed.options.all:
+            guest.run('systemctl stop pvrdma-nic@*; ip address flush scope '
+                      'global; rmmod rdma_ucm vmw_pvrdma; dpkg-trigger '
+                      '--no-await /boot; dpkg --triggers-only '
+                      'ovs-pvrdma-guest')
+            rping(guest)
         bed.notes.append('rping on Linux ' + guest.run('uname -r'))
         leaves_nic_to(guest, manager)
 

@@ -107,22 +107,30 @@ STEPS = (boot, booted.install, booted.cluster, booted.traffic,
          booted.metrics, libvirt, booted.manager, booted.reboot,
          booted.restore, booted.other_user, booted.purge)
 
+# The host's life needs none of these, so stages.ini may list them as long.
+# Each has the step that it needs itself.
+ASIDES = {booted.vm_upgrade: 'vm_device', booted.vm_hca: 'vm_device',
+          booted.vm_gateway: 'vm_hca', booted.vm_roce: 'vm_gateway',
+          booted.other_user: 'restore'}
+
 
 def add_case(step, previous):
-    @case(step.__name__, 'packages - ' + step.__doc__,
-          after=previous.__name__ if previous else 'build')
+    @case(step.__name__, 'packages - ' + step.__doc__, after=previous)
     def run(bed):
-        want(bed.last_step is previous, 'an earlier step has failed')
+        want(not bed.open_step, 'an earlier step has failed')
+        bed.open_step = step
         reason = None
         if step.__module__ == booted.__name__:
             run_inside(bed, step)
         else:
             reason = step(bed)
-        bed.last_step = step
+        bed.open_step = None
         if step is STEPS[-1]:
             bed.stack.close()
         skip_for(reason)
 
 
-for pair in zip(STEPS, (None, *STEPS)):
-    add_case(*pair)
+last = 'build'
+for one in STEPS:
+    add_case(one, ASIDES.get(one, last))
+    last = last if one in ASIDES else one.__name__
