@@ -14,6 +14,7 @@ kubernetes_modules = \
 	utilities/kubernetes/pvrdma_kubernetes/adapter.py \
 	utilities/kubernetes/pvrdma_kubernetes/agent.py \
 	utilities/kubernetes/pvrdma_kubernetes/api.py \
+	utilities/kubernetes/pvrdma_kubernetes/cdi.py \
 	utilities/kubernetes/pvrdma_kubernetes/daemons.py \
 	utilities/kubernetes/pvrdma_kubernetes/database.py \
 	utilities/kubernetes/pvrdma_kubernetes/files.py \

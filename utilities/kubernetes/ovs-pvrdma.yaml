@@ -300,6 +300,7 @@ spec:
         - {name: keys, mountPath: /etc/pvrdma, readOnly: true}
         - {name: tmp, mountPath: /tmp}
         - {name: pods, mountPath: /var/lib/ovs-pvrdma/pods}
+        - {name: cdi, mountPath: /run/cdi}
         - {name: plugins, mountPath: /var/lib/kubelet/device-plugins}
         - {name: resources, mountPath: /var/lib/kubelet/pod-resources}
         - {name: seccomp, mountPath: /var/lib/kubelet/seccomp}
@@ -330,6 +331,7 @@ spec:
         hostPath: {path: /var/lib/ovs-pvrdma/db, type: DirectoryOrCreate}
       - name: pods
         hostPath: {path: /var/lib/ovs-pvrdma/pods, type: DirectoryOrCreate}
+      - {name: cdi, hostPath: {path: /run/cdi, type: DirectoryOrCreate}}
       - name: plugins
         hostPath: {path: /var/lib/kubelet/device-plugins, type: Directory}
       # These two follow the kubelet's --root-dir.

@@ -8,7 +8,8 @@
  * ===================================================
  *
  * It is the RDMA device that the uplink is named after, or else the host's
- * only one.  Devices are read from sysfs, or from $PVRDMA_SYSFS.
+ * only one, or else the first one that has options:address.  Devices are read
+ * from sysfs, or from $PVRDMA_SYSFS.
  *
  * Place: the switch, for Interface:error, and agent/uplink/uplinks.c.
  *

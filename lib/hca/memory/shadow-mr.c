@@ -84,8 +84,9 @@ shadow_report_fallback(struct device *device, int error)
     if (!refusal_hears_hca_problems(device)
         && (error == ENOMEM || error == EPERM)) {
         complain(device->attr.port, "cannot pin memory for the HCA, so QPs "
-                 "take path tcp; raise \"ulimit -l\" or add the capability "
-                 "IPC_LOCK, and see the port's max-pinned");
+                 "take path tcp; raise \"ulimit -l\" (LimitMEMLOCK= of a "
+                 "container's runtime) or give root IPC_LOCK, and see the "
+                 "port's max-pinned");
     }
 }
 

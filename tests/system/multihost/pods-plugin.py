@@ -17,7 +17,7 @@ from commands import (  # noqa: E402
     appctl, on, run_tests, scaled, vsctl, wait_for)
 from far import peer, restart, rundir, stop  # noqa: E402
 from pvrdma_kubernetes import (  # noqa: E402
-    Problem, agent, files, networks, peers, ports, tenants)
+    Problem, adapter, agent, files, networks, peers, ports, tenants)
 from verbs_peer import SUCCESS, Peer, connect, talk  # noqa: E402
 
 namespaces = {'blue': {}, 'red': {}}
@@ -67,7 +67,7 @@ class Node:
 
     def port_names(self):
         return [name for name in vsctl('list-ports dvs0', host=self.host)
-                .split() if not name.startswith(self.host)]
+                .split() if not name.startswith((self.host, 'pods-uplink'))]
 
     def end_all(self):
         self.running.clear()
@@ -256,6 +256,58 @@ def test_adapter():
     assert 'keeps the device' in notices()['blue'] and not is_trusted(blue)
     one.end_all()
     assert not os.path.exists('slots-h1-devices/0')
+
+
+def test_dual_port():
+    def uses(device):
+        wait_for(device, lambda: [device] == [
+            row.get('device') for row in one.plugin.adapter.uplinks()
+            if row['state'] == 'up'])
+
+    def set_links(*states):
+        for n, state in enumerate(states, 1):
+            (adapter.DEVICES / f'hca{n}/ports/1/state').write_text(state)
+
+    one.settings = {'uplink': adapter.parse_uplink('10.9.0.2/31')}
+    one.plugin.reconcile()
+    uses('hca2')
+    one.settings = {}
+    one.plugin.reconcile()
+
+    one.settings = {'uplink': adapter.parse_uplink('auto')}
+    set_links('1: DOWN', '1: DOWN')
+    plugin = one.plugin
+    plugin.reconcile()
+    set_links('1: DOWN', '4: ACTIVE')
+    plugin.reconcile()
+    uses('hca2')
+    set_links('4: ACTIVE', '4: ACTIVE')
+    one.plugin.reconcile()
+    uses('hca2')
+
+
+def test_cri_o():
+    def nodes(slot):
+        grant = files.grant(slot, False, True, True)
+        assert 'files' not in grant
+        assert grant['environment']['PVRDMA_HOST_DEVICES'] == 'no'
+        (edits,) = (
+            device['containerEdits'] for path in specs.glob('*.json')
+            for spec in [json.loads(path.read_text())]
+            for device in spec['devices']
+            if [{'name': f'{spec["kind"]}={device["name"]}'}]
+            == grant['cdi_devices'])
+        assert any(edits.values())
+        return [(node['path'], node['major'], node['minor'])
+                for node in edits['deviceNodes']]
+
+    specs = Path('cdi')
+    one.settings |= {'uplink_namespaces': ['blue'], 'cdi_specs': specs}
+    one.start('0', 'blue/a', '10.1.0.1')
+    one.start('1', 'red/a', '10.1.0.2')
+    assert nodes('0') == [('/dev/infiniband/hca2', 1, 3)] and not nodes('1')
+    one.end_all()
+    assert not list(specs.iterdir())
 
 
 def test_environment():

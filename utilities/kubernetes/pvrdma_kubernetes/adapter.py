@@ -4,7 +4,8 @@
 
 The kubelet fixes a container's devices before it names the pod.  So each slot
 has a directory, which the runtime turns into /dev/infiniband.  It is filled or
-emptied when the pod is known, before each start of a container."""
+emptied when the pod is known, before each start of a container.  Under CRI-O a
+file of cdi.py does that job for new pods."""
 import contextlib
 import dataclasses
 import fnmatch
@@ -15,10 +16,11 @@ import stat
 from pathlib import Path
 from typing import Callable, Optional
 
-from . import Notice, Problem, log, networks, peers
+from . import Json, Notice, Problem, cdi, log, networks, peers
 from .agent import Agent, Port
 
-VERBS = Path(os.environ.get('PVRDMA_SYSFS', '/sys'), 'class/infiniband_verbs')
+DEVICES = Path(os.environ.get('PVRDMA_SYSFS', '/sys'), 'class/infiniband')
+VERBS = DEVICES.with_name('infiniband_verbs')
 
 Options = Optional[dict[str, str]]      # Of the uplink; None for no uplink.
 Survey = tuple[dict[str, int], str]
@@ -37,6 +39,17 @@ def parse_uplink(text: str) -> Options:
     return {'device': text}
 
 
+def rate(device: Path) -> tuple[bool, bool]:
+    """Returns whether the device's link is up, and whether the device has an
+    address beyond that link."""
+    try:
+        return ('ACTIVE' in (device / 'ports/1/state').read_text(),
+                any(not re.match('fe80|[0:]*$', gid.read_text())
+                    for gid in device.glob('ports/1/gids/*')))
+    except OSError:
+        return False, False
+
+
 def parse_namespaces(text: str) -> list[str]:
     patterns = [] if text.lower() == 'none' else peers.split(text)
     for pattern in patterns:
@@ -51,6 +64,28 @@ class Adapter:
     agent: Agent
     directory: Path             # Has those of the slots.
     namespaces: list[str]       # Patterns.
+    specs: Optional[Path] = None        # CDI's directory, if CDI is needed.
+
+    def uplinks(self) -> list[Json]:
+        return [row for row in self.agent.show()
+                if 'uplink' in row and 'type' not in row
+                and row['bridge'] == self.agent.switch]
+
+    def set_uplink(self, options: Options) -> bool:
+        """For "auto" among several devices, keeps the uplink's or takes the
+        best one.  Returns False while no link is up to choose by."""
+        devices = sorted(DEVICES.glob('*'))
+        if options != {} or len(devices) == 1:
+            self.agent.set_uplink(options)
+            return True
+        used = {row.get('device') for row in self.uplinks()}
+        best = max(devices, key=lambda one: (one.name in used, rate(one)),
+                   default=None)
+        if best and (best.name in used or rate(best)[0]):
+            self.agent.set_uplink({'device': best.name})
+            return True
+        self.agent.set_uplink({})
+        return False
 
     def is_granted(self, namespace: str) -> bool:
         return any(fnmatch.fnmatchcase(namespace, pattern)
@@ -59,9 +94,7 @@ class Adapter:
     def survey(self) -> Survey:
         """Returns the number of each uplink's device file by its name, and why
         no uplink is of use, or ''."""
-        uplinks = [row for row in self.agent.show()
-                   if 'uplink' in row and 'type' not in row
-                   and row['bridge'] == self.agent.switch]
+        uplinks = self.uplinks()
         devices = {row.get('device') for row in uplinks}
         numbers = {
             path.parent.name: os.makedev(*map(int, path.with_name('dev')
@@ -77,19 +110,23 @@ class Adapter:
     def clear(self, slot: str) -> None:
         with contextlib.suppress(FileNotFoundError):
             shutil.rmtree(self.directory / slot)
+        if self.specs:
+            cdi.path_of(self.specs, slot).unlink(missing_ok=True)
 
     def equip(self, slot: str, namespace: str) -> None:
         """A failure leaves the pod on path tcp; see check()."""
         self.clear(slot)
         (self.directory / slot).mkdir(0o700, parents=True)
-        if not self.is_granted(namespace):
-            return
+        numbers = {}
         try:
-            for name, number in self.survey()[0].items():
+            numbers = self.survey()[0] if self.is_granted(namespace) else {}
+            for name, number in numbers.items():
                 os.mknod(self.directory / slot / name, stat.S_IFCHR, number)
                 (self.directory / slot / name).chmod(0o666)
         except (OSError, Problem) as error:
             log.warning('slot %s gets no adapter: %s', slot, error)
+        if self.specs:
+            cdi.write(self.specs, slot, numbers)
 
     def check(self, port: Port, slots: list[str],
               survey: Callable[[], Survey]) -> list[Notice]:

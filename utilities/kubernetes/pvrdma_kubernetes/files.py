@@ -4,7 +4,7 @@
 import json
 from pathlib import Path
 
-from . import Json, replace_file
+from . import Json, cdi, replace_file
 
 KUBELET = Path('/var/lib/kubelet')
 PROFILE = KUBELET / 'seccomp/ovs-pvrdma.json'
@@ -14,6 +14,7 @@ PROFILE = KUBELET / 'seccomp/ovs-pvrdma.json'
 STATE = Path('/var/lib/ovs-pvrdma/pods')
 SLOTS = STATE / 'slots'
 DEVICES = STATE / 'slots-devices'      # See adapter.py.
+CDI_SPECS = Path('/run/cdi')
 PRELOAD = 'ld.so.preload'
 LIBRARIES = ('libpvrdma-ibverbs.so', 'libpvrdma-old-glibc.so',
              'libpvrdma-dlopen.so')
@@ -35,6 +36,24 @@ def environment(by_environment: bool) -> dict[str, str]:
         variables['LD_PRELOAD'] = ':'.join(f'/run/pvrdma/lib/{name}'
                                            for name in LIBRARIES[:2])
     return variables
+
+
+def grant(slot: str, by_environment: bool, has_devices: bool,
+          by_cdi: bool) -> Json:
+    """Returns all that the kubelet is to give a container with 'slot'.
+
+    A program that took the raw adapter for its device would lack rdma_cm."""
+    fields: Json = {
+        'environment': environment(by_environment),
+        'mounts': [{'container_path': inside, 'host_path': str(outside),
+                    'read_only': True}
+                   for inside, outside in mounts(slot, by_environment)]}
+    if not has_devices:
+        return fields
+    fields['environment']['PVRDMA_HOST_DEVICES'] = 'no'
+    return fields | (cdi.grant(slot) if by_cdi else {'files': [{
+        'container_path': '/dev/infiniband', 'host_path': str(DEVICES / slot),
+        'permissions': 'rw'}]})
 
 
 def mounts(slot: str, by_environment: bool) -> list[tuple[str, Path]]:

@@ -17,7 +17,7 @@ from typing import Any, Callable, Iterator, Optional
 
 import grpc  # type: ignore[import]
 
-from . import RESOURCE, TIMEOUT_S, Problem, files, log, rpc
+from . import RESOURCE, TIMEOUT_S, Json, Problem, files, log, rpc
 
 PLUGINS = files.KUBELET / 'device-plugins'
 POD_RESOURCES = files.KUBELET / 'pod-resources/kubelet.sock'
@@ -42,11 +42,9 @@ Prepare = Callable[[str, str, str], str]
 class DevicePlugin:
     """One registration with one kubelet."""
 
-    def __init__(self, prepare: Prepare, by_environment: bool,
-                 has_devices: bool) -> None:
-        self.has_devices = has_devices
+    def __init__(self, prepare: Prepare, grant: Callable[[str], Json]) -> None:
         self.prepare = prepare
-        self.by_environment = by_environment
+        self.grant = grant      # Takes the slot; see files.grant().
         self.listed = threading.Event()
         self.ended = threading.Event()
         self.asking = threading.Lock()
@@ -83,16 +81,8 @@ class DevicePlugin:
     def Allocate(self, request: Any, _context: Any) -> Any:
         """Refuses nothing: the kubelet would fail the pod for good, and the
         pod's controller would make another at once."""
-        return messages.Grants(containers=[
-            {'environment': files.environment(self.by_environment),
-             'files': [{'container_path': '/dev/infiniband',
-                        'host_path': str(files.DEVICES / one.ids[0]),
-                        'permissions': 'rw'}] * self.has_devices,
-             'mounts': [{'container_path': inside, 'host_path': str(outside),
-                         'read_only': True}
-                        for inside, outside
-                        in files.mounts(one.ids[0], self.by_environment)]}
-            for one in request.containers])
+        return messages.Grants(containers=[self.grant(one.ids[0])
+                                           for one in request.containers])
 
     def PreStartContainer(self, request: Any, context: Any) -> Any:
         """The kubelet shows a refusal in the pod's status, and tries again."""

@@ -124,7 +124,9 @@ def make_ports(settings: Settings, cri: runtime.Cri,
                  Path('/', rundir),
                  peers.Rules(settings.grants, settings.isolates),
                  network_policies.get, settings.pod_networks,
-                 settings.uplink, settings.uplink_namespaces)
+                 settings.uplink, settings.uplink_namespaces,
+                 files.CDI_SPECS if files.CDI_SPECS.is_dir()
+                 and cri.name() == 'cri-o' else None)
 
 
 def take_over(registrar: kubelet.Registrar) -> None:
@@ -163,9 +165,13 @@ def run_plugin() -> None:
         changed.set()
         return port
 
-    take_over(kubelet.Registrar(
-        lambda: kubelet.DevicePlugin(prepare, settings.by_environment,
-                                     bool(settings.uplink_namespaces)), alone))
+    def grant(slot: str) -> Json:
+        return files.grant(slot, settings.by_environment,
+                           bool(settings.uplink_namespaces),
+                           bool(ports.cdi_specs))
+
+    take_over(kubelet.Registrar(lambda: kubelet.DevicePlugin(prepare, grant),
+                                alone))
     if settings.metrics_port:
         metrics.serve(ports.agent, os.environ['NODE_IP'],
                       settings.metrics_port)

@@ -57,6 +57,7 @@ class Ports:
     pod_networks: Optional[list[str]] = None    # See networks.choose().
     uplink: Options = None
     uplink_namespaces: Sequence[str] = ()
+    cdi_specs: Optional[Path] = None            # See cdi.py.
 
     def __post_init__(self) -> None:
         self.lock = threading.Lock()
@@ -65,7 +66,7 @@ class Ports:
             directory.mkdir(parents=True, exist_ok=True)
         self.adapter = Adapter(
             self.agent, self.slots.with_name(self.slots.name + '-devices'),
-            list(self.uplink_namespaces))
+            list(self.uplink_namespaces), self.cdi_specs)
         self.has_set_uplink = False
 
         # Sandboxes whose port did not come up with their further addresses.
@@ -89,8 +90,7 @@ class Ports:
         """Deletes the ports and links of sandboxes that have ended.  Returns
         the sandboxes and ports that are left."""
         if not self.has_set_uplink:
-            self.agent.set_uplink(self.uplink)
-            self.has_set_uplink = True
+            self.has_set_uplink = self.adapter.set_uplink(self.uplink)
         ports = self.agent.ports()
         sandboxes = self.runtime.sandboxes()
         running = {sandbox.port for sandbox in sandboxes}

@@ -33,6 +33,9 @@ class Cri:
             stub = services.RuntimeServiceStub(channel)
             return getattr(stub, method)(request, timeout=TIMEOUT_S)
 
+    def name(self) -> str:
+        return str(self.call('Version', messages.Empty()).runtime_name)
+
     def sandboxes(self) -> list[Sandbox]:
         reply = self.call('ListPodSandbox', messages.Empty())
         return [Sandbox(one.id, one.pod.uid, one.pod.namespace, one.pod.name,

@@ -322,7 +322,10 @@ configure(const struct uplink_config *config)
     if (!u->config_error) {
         bool finds_device = !options.device[0];
 
-        if (finds_device && u->finds_device) {
+        if (finds_device && u->finds_device
+            && (!options.has_address
+                || (IN6_ARE_ADDR_EQUAL(&options.address, &u->options.address)
+                    && options.prefix == u->options.prefix))) {
             memcpy(options.device, u->options.device, sizeof options.device);
         }
         if (strcmp(options.device, u->options.device)
