@@ -37,6 +37,10 @@ vswitchd_plugin_ovs_pvrdma_nvme_SOURCES = \
 	utilities/gateway/nvme.c \
 	utilities/gateway/nvme.h \
 	utilities/gateway/ovs-pvrdma-nvme.c \
+	utilities/gateway/pool.c \
+	utilities/gateway/pool.h \
+	utilities/gateway/portal.c \
+	utilities/gateway/portal.h \
 	utilities/gateway/queue.c \
 	utilities/gateway/queue.h \
 	utilities/tool/tool.c \

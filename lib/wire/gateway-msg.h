@@ -11,15 +11,22 @@
  * connecting and after each change.  A packet ends with its last element.  A
  * gateway exits when it has neither an agent nor a link.
  *
+ * Version 1, of release 0.7.0, differs only in that a link ends before
+ * 'is_live'.  The agent speaks the version that it has started the gateway
+ * with.  A gateway answers in the version of its last configuration, and in
+ * version 1 before the first.
+ *
  * Integers are in host order, and addresses are GIDs.
  *
  * Trust: a guest or an array may have taken the gateway over.  The agent shows
  * a status to operators, and charges it to the gateway's own VM. */
 
+#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
-#define GATEWAY_MSG_VERSION 1
+#define GATEWAY_MSG_VERSION 2
+#define GATEWAY_MSG_OLDEST_VERSION 1
 
 #define GATEWAY_LISTEN_FD 3     /* Inherited: the agent connects to it. */
 #define GATEWAY_PORT 4420       /* Of rdma_cm, for redirected requests. */
@@ -36,7 +43,7 @@ struct gateway_route {
 /* From the agent.  A new link takes the first route to its array, and ends
  * when that route is no longer listed. */
 struct gateway_config {
-    uint32_t version;           /* GATEWAY_MSG_VERSION. */
+    uint32_t version;
     uint32_t n_routes;
     uint64_t max_pinned;        /* Bytes, for all links. */
     uint8_t gid[16];            /* Of the gateway's port. */
@@ -51,11 +58,13 @@ struct gateway_link {
     uint32_t qpn;               /* On the gateway's port. */
     uint32_t hca_qpn;           /* On the adapter. */
     uint32_t array_qpn;
+    uint32_t is_live;           /* 1 once a command has succeeded. */
+    uint64_t subsystem;         /* A hash of its Connect command's NQNs. */
 };
 
 /* From the gateway. */
 struct gateway_status {
-    uint32_t version;           /* GATEWAY_MSG_VERSION. */
+    uint32_t version;
     uint32_t n_links;
     uint64_t pinned;            /* Bytes. */
     uint32_t n_failures;        /* Links that were refused or have failed. */
@@ -65,9 +74,24 @@ struct gateway_status {
 };
 
 _Static_assert(sizeof(struct gateway_route) == 36, "wire format");
-_Static_assert(sizeof(struct gateway_link) == 52, "wire format");
+_Static_assert(sizeof(struct gateway_link) == 64, "wire format");
+_Static_assert(offsetof(struct gateway_link, is_live) == 52, "version 1");
 _Static_assert(offsetof(struct gateway_config, routes) == 32, "wire format");
 _Static_assert(offsetof(struct gateway_status, links) == 280, "wire format");
+
+static inline bool
+gateway_msg_is_known(uint32_t version)
+{
+    return version >= GATEWAY_MSG_OLDEST_VERSION
+           && version <= GATEWAY_MSG_VERSION;
+}
+
+static inline size_t
+gateway_link_size(uint32_t version)
+{
+    return version == 1 ? offsetof(struct gateway_link, is_live)
+                        : sizeof(struct gateway_link);
+}
 
 static inline uint64_t
 gateway_config_size(const struct gateway_config *config)
@@ -80,7 +104,7 @@ static inline uint64_t
 gateway_status_size(const struct gateway_status *status)
 {
     return offsetof(struct gateway_status, links)
-           + (uint64_t) status->n_links * sizeof *status->links;
+           + (uint64_t) status->n_links * gateway_link_size(status->version);
 }
 
 #endif /* lib/wire/gateway-msg.h */

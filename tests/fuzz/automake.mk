@@ -100,7 +100,7 @@ tests_fuzz_fuzz_gateway_CPPFLAGS = $(FUZZ_CORE_INCLUDES) -I$(srcdir)/utilities
 tests_fuzz_fuzz_gateway_LDFLAGS = $(FUZZER_LINK)
 tests_fuzz_fuzz_gateway_SOURCES = tests/fuzz/fuzz-gateway.c \
 	tests/unit/gateway/queue-bed.c utilities/gateway/nvme.c \
-	utilities/gateway/queue.c
+	utilities/gateway/pool.c utilities/gateway/queue.c
 
 tests_fuzz_fuzz_domain_CPPFLAGS = $(FUZZ_CORE_INCLUDES) -I$(srcdir)/utilities \
 	$(XML_CFLAGS)

@@ -46,6 +46,9 @@ step(struct fuzz_input *in)
         bed.now_ns += how * QUEUE_LEASE_NS / 16;
         break;
     default:
+        if (how == 31) {
+            bed_add_segment();
+        }
         bed_settle();
         break;
     }
@@ -66,6 +69,10 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     for (bed_settle(); bed.n_held && !bed.violation; bed_settle()) {
         bed_reply(0, 2, true);
     }
-    FUZZ_CHECK(bed.violation || bed.n_responses == bed.n_sent);
+
+    /* The first of two fused commands waits for the next command. */
+    bool is_waiting = bed.n_unpassed == 1 && bed.sent[0].number == bed.n_sent
+                      && bed.sent[0].command[1] % 4 == 1;
+    FUZZ_CHECK(bed.violation || bed.n_responses + is_waiting == bed.n_sent);
     return 0;
 }

@@ -51,6 +51,7 @@ tests_unit_test_gateway_SOURCES = \
 	tests/unit/gateway/queue-bed.h \
 	tests/unit/gateway/test-gateway.c \
 	utilities/gateway/nvme.c \
+	utilities/gateway/pool.c \
 	utilities/gateway/queue.c
 
 check_PROGRAMS += tests/unit/test-congestion

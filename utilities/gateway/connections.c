@@ -21,14 +21,17 @@
 #define MAX_RETRIES 7
 #define MAX_FETCHES 16          /* READs from the guest at once. */
 
-/* A pool takes at most this share of what may still be pinned, so that a guest
- * with many queues gets them all. */
-#define POOL_SHARE 64
+/* Pools do not grow into this part of max-pinned, which is for new queues. */
+#define SPARE_DIVISOR 4
+
+#define MEMLOCK_REMEDY \
+    "; raise the agent's limit of locked memory (LimitMEMLOCK=)"
 
 struct connection {
     struct link link;           /* In use if it has the guest's id. */
     struct nvme_request request;
     uint8_t max_fetches;        /* READs that the guest answers at once. */
+    uint8_t traffic_class;      /* The guest's. */
     bool is_answered;           /* The guest has its reply or rejection. */
     struct gateway_link shown;
 };
@@ -39,6 +42,7 @@ static struct rdma_event_channel *channel;
 static int wake_fd;
 static const struct gateway_config *config;
 static struct gateway_status status;
+static uint64_t links_bytes;    /* The sum of the links' sizes. */
 
 #define FOR_EACH_CONNECTION(C)                                              \
     for (struct connection *(C) = connections;                              \
@@ -107,7 +111,7 @@ end(struct connection *c)
     if (!c->is_answered) {
         reject(c->link.guest.id, NVME_NO_RESOURCES);
     }
-    status.pinned -= c->link.size;
+    links_bytes -= c->link.size;
     link_close(&c->link);
     if (c->link.array.id) {
         rdma_destroy_id(c->link.array.id);
@@ -162,7 +166,8 @@ resolve_address(struct connection *c)
 {
     union address from = make_address(c->shown.route.source, 0);
     union address to = make_address(c->request.array, c->request.port);
-    uint8_t tos = c->shown.route.traffic_class;
+    uint8_t tos = c->shown.route.traffic_class ? c->shown.route.traffic_class
+                                               : c->traffic_class;
     struct rdma_cm_id **idp = &c->link.array.id;
 
     if (rdma_create_id(channel, idp, c, RDMA_PS_TCP)
@@ -204,6 +209,8 @@ handle_request(const struct rdma_cm_event *event)
     c->link.guest.id = event->id;
     c->request = request;
     c->max_fetches = MIN(guest->initiator_depth, MAX_FETCHES);
+    c->traffic_class = event->id->route.num_paths
+                       ? event->id->route.path_rec->traffic_class : 0;
     c->is_answered = false;
     c->shown = (struct gateway_link) { .route = *route, .port = request.port,
                                        .queue = request.queue };
@@ -215,25 +222,21 @@ handle_request(const struct rdma_cm_event *event)
 static bool
 open_link(struct connection *c)
 {
-    uint64_t room = config->max_pinned
-                    - MIN(config->max_pinned, status.pinned);
-    uint64_t share = c->request.queue ? room / POOL_SHARE : 0;
-    size_t pool_size = MAX(MIN(share - share % QUEUE_PAGE, QUEUE_MAX_POOL),
-                           QUEUE_MIN_POOL);
+    bool has_portal = portal_find(&c->request, c->link.array.id->verbs);
 
-    if (pool_size + QUEUE_MESSAGES_SIZE(c->request.depth) > room) {
+    if (links_bytes + portals_count_bytes() + link_get_size(&c->request)
+        + (has_portal ? 0 : POOL_SEGMENT_SIZE) > config->max_pinned) {
         note_failure(&c->request, "queue %u exceeds the port's max-pinned; "
-                     "raise that, or connect with fewer or smaller queues",
+                     "raise that, or connect with fewer queues",
                      c->request.queue);
         return false;
     }
 
-    int error = link_open(&c->link, &c->request, pool_size);
-    status.pinned += c->link.size;
+    int error = link_open(&c->link, &c->request);
+    links_bytes += c->link.size;
     if (error) {
         note_failure(&c->request, "cannot make a queue: %s%s", strerror(error),
-                     error == ENOMEM ? "; raise the agent's limit of locked "
-                                       "memory (LimitMEMLOCK=)" : "");
+                     error == ENOMEM ? MEMLOCK_REMEDY : "");
     }
     return !error;
 }
@@ -271,14 +274,33 @@ accept_guest(struct connection *c, const struct rdma_conn_param *array)
     return c->is_answered;
 }
 
+static const char *
+explain_rejection(const struct rdma_cm_event *event)
+{
+    const int stale_connection = 10;
+
+    return event->status == CM_REJ_CONSUMER
+           ? nvme_explain_rejection(event->param.conn.private_data,
+                                    event->param.conn.private_data_len)
+           : event->status == stale_connection ? "a stale connection"
+           : event->status == CM_REJ_NO_RESOURCES ? "no resources"
+           : event->status == CM_REJ_TIMEOUT ? "a time-out"
+           : "of the connection manager";
+}
+
 static bool
 pass_rejection(struct connection *c, const struct rdma_cm_event *event)
 {
     const struct rdma_conn_param *array = &event->param.conn;
 
-    note_failure(&c->request, "%s", event->status == CM_REJ_INVALID_SERVICE_ID
-                 ? "the array does not listen there; check the port number"
-                 : "the array rejects the queue; see its log");
+    if (event->status == CM_REJ_INVALID_SERVICE_ID) {
+        note_failure(&c->request, "the array does not listen there; check the "
+                     "port number");
+    } else {
+        note_failure(&c->request, "the array rejects the queue with reason %d "
+                     "(%s); see its log", event->status,
+                     explain_rejection(event));
+    }
     rdma_reject(c->link.guest.id, array->private_data,
                 MIN(array->private_data_len, NVME_PRIVATE_SIZE));
     c->is_answered = true;
@@ -339,12 +361,29 @@ handle_event(void)
     }
 }
 
-void
+static int
+run_portals(void)
+{
+    static int last_error;
+    uint64_t most = config->max_pinned - config->max_pinned / SPARE_DIVISOR;
+    int timeout_ms = -1;
+    int error = portals_run(most - MIN(most, links_bytes), &timeout_ms);
+
+    if (error && error != last_error) {
+        note_failure(NULL, "commands wait for buffers: %s%s", strerror(error),
+                     error == ENOMEM ? MEMLOCK_REMEDY : "");
+    }
+    last_error = error ? error : timeout_ms < 0 ? 0 : last_error;
+    return timeout_ms;
+}
+
+/* Returns the milliseconds until the next call is due, or -1. */
+int
 connections_run(void)
 {
-    eventfd_t n_failed = 0;
+    eventfd_t n_wakes = 0;
 
-    if (!eventfd_read(wake_fd, &n_failed)) {
+    if (!eventfd_read(wake_fd, &n_wakes)) {
         FOR_EACH_CONNECTION (c) {
             if (link_has_failed(&c->link)) {
                 end(c);
@@ -352,6 +391,7 @@ connections_run(void)
         }
     }
     handle_event();
+    return config ? run_portals() : -1;
 }
 
 static void
@@ -399,13 +439,20 @@ connections_init(int fds[CONNECTIONS_N_FDS])
     fds[1] = channel ? channel->fd : -1;
 }
 
+/* Returns a packet in the version of the last configuration. */
 const struct gateway_status *
 connections_get_status(void)
 {
-    status.version = GATEWAY_MSG_VERSION;
+    status.version = config ? config->version : GATEWAY_MSG_OLDEST_VERSION;
+    status.pinned = links_bytes + portals_count_bytes();
     status.n_links = 0;
     FOR_EACH_CONNECTION (c) {
-        status.links[status.n_links++] = c->shown;
+        if (!c->shown.is_live) {
+            c->shown.is_live = link_is_live(&c->link, &c->shown.subsystem);
+        }
+        memcpy((uint8_t *) &status + gateway_status_size(&status), &c->shown,
+               gateway_link_size(status.version));
+        status.n_links++;
     }
     return &status;
 }

@@ -11,7 +11,7 @@
  * the guest the array's answer.  The end of either connection ends the other.
  *
  * Place: the main loop calls connections_run() when one of the descriptors of
- * connections_init() is readable.
+ * connections_init() is readable, and after the time that it has returned.
  *
  * Trust: a request names its array, which counts only if the agent has given
  * a route to it. */
@@ -22,7 +22,7 @@
 
 void connections_init(int fds[CONNECTIONS_N_FDS]);
 void connections_configure(const struct gateway_config *);
-void connections_run(void);
+int connections_run(void);
 const struct gateway_status *connections_get_status(void);
 
 #endif /* gateway/connections.h */

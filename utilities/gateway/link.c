@@ -13,6 +13,7 @@
 #include "gateway/queue.h"
 
 #define MAX_DEVICES 16
+#define MAX_SGES 2              /* A command, and its inline data. */
 #define BATCH 32                /* Completions of one poll. */
 #define STEP_SHIFT 32           /* In a work request's id, above the index. */
 
@@ -30,48 +31,58 @@ fail(struct link *link, const char *what, const char *why)
 
 static int
 post_send(const struct link_side *side, const struct queue_work *work,
-          uint64_t id, struct ibv_sge *sge)
+          struct ibv_send_wr *wr)
 {
-    struct ibv_send_wr *bad = NULL, wr = {
-        .wr_id = id, .sg_list = sge, .num_sge = work->size != 0,
-        .opcode = work->step == QUEUE_FETCH ? IBV_WR_RDMA_READ
-                  : work->step < QUEUE_RESPOND ? IBV_WR_RDMA_WRITE
-                  : IBV_WR_SEND,
-        .send_flags = work->step == QUEUE_STORE ? 0 : IBV_SEND_SIGNALED,
-    };
+    struct ibv_send_wr *bad = NULL;
 
+    wr->opcode = work->step == QUEUE_FETCH ? IBV_WR_RDMA_READ
+                 : work->step < QUEUE_RESPOND ? IBV_WR_RDMA_WRITE
+                 : IBV_WR_SEND;
+    wr->send_flags = work->step == QUEUE_STORE ? 0 : IBV_SEND_SIGNALED;
     if (work->step == QUEUE_FETCH || work->step == QUEUE_STORE) {
-        sge->lkey = side->pool->lkey;
-        wr.wr.rdma.remote_addr = work->command->address;
-        wr.wr.rdma.rkey = work->command->key;
+        wr->wr.rdma.remote_addr = work->command->address;
+        wr->wr.rdma.rkey = work->command->key;
     } else if (work->step == QUEUE_RESPOND) {
-        wr.send_flags |= IBV_SEND_INLINE;
+        wr->send_flags |= IBV_SEND_INLINE;
         if (work->command->invalidates) {
-            wr.opcode = IBV_WR_SEND_WITH_INV;
-            wr.invalidate_rkey = work->command->key;
+            wr->opcode = IBV_WR_SEND_WITH_INV;
+            wr->invalidate_rkey = work->command->key;
         }
     }
-    return ibv_post_send(side->id->qp, &wr, &bad);
+    return ibv_post_send(side->id->qp, wr, &bad);
 }
 
 static void
 post(void *link_, const struct queue_work *work)
 {
     struct link *link = link_;
-    const struct link_side *side = work->step < QUEUE_PASS ? &link->guest
-                                                           : &link->array;
-    struct ibv_sge sge = { (uintptr_t) work->data, work->size,
-                           side->messages->lkey };
-    struct ibv_recv_wr *bad = NULL, wr = {
-        .wr_id = (uint64_t) work->step << STEP_SHIFT | work->index,
-        .sg_list = &sge, .num_sge = 1,
-    };
+    bool is_guests = work->step < QUEUE_PASS;
+    const struct link_side *side = is_guests ? &link->guest : &link->array;
+    uint64_t id = (uint64_t) work->step << STEP_SHIFT | work->index;
+    struct ibv_recv_wr *bad = NULL;
+    struct ibv_sge sges[MAX_SGES];
+    int n = 0;
 
-    /* A response must not follow data that were not posted. */
-    int error = link->has_failed ? 0
-                : work->step == QUEUE_CAPSULE || work->step == QUEUE_REPLY
-                ? ibv_post_recv(side->id->qp, &wr, &bad)
-                : post_send(side, work, wr.wr_id, &sge);
+    if (link->has_failed) {
+        return;         /* A response must not follow data that were lost. */
+    }
+    if (work->message_size) {
+        sges[n++] = (struct ibv_sge) { (uintptr_t) work->message,
+                                       work->message_size, side->mr->lkey };
+    }
+    if (work->payload_size) {
+        sges[n++] = (struct ibv_sge) {
+            (uintptr_t) work->payload, work->payload_size,
+            portal_get_key(work->segment,
+                           is_guests ? PORTAL_GUEST : PORTAL_ARRAY),
+        };
+    }
+
+    int error = work->step == QUEUE_CAPSULE || work->step == QUEUE_REPLY
+                ? ibv_post_recv(side->id->qp, &(struct ibv_recv_wr) {
+                      .wr_id = id, .sg_list = sges, .num_sge = n }, &bad)
+                : post_send(side, work, &(struct ibv_send_wr) {
+                      .wr_id = id, .sg_list = sges, .num_sge = n });
     if (error) {
         fail(link, "cannot post a request: ", strerror(error));
     }
@@ -124,22 +135,54 @@ drain(const struct link_side *side)
     }
 }
 
+static bool
+is_working(const struct link *link)
+{
+    return link->queue && !link->has_failed;
+}
+
+/* The pool has pages for commands of 'link_'. */
+static void
+resume(void *link_)
+{
+    struct link *link = link_;
+
+    pthread_mutex_lock(&link->mutex);
+    if (is_working(link)) {
+        queue_resume(link->queue, clock_now_ns());
+    }
+    pthread_mutex_unlock(&link->mutex);
+}
+
 static void
 serve(const struct link_side *side)
 {
-    pthread_mutex_lock(&side->link->mutex);
-    if (side->link->queue) {
-        drain(side);
-        if (ibv_req_notify_cq(side->cq, 0)) {
-            fail(side->link, "cannot arm a completion queue", "");
-        }
-        drain(side);
+    struct link *link = side->link;
+
+    pthread_mutex_lock(&link->mutex);
+    if (!is_working(link)) {
+        pthread_mutex_unlock(&link->mutex);
+        return;
     }
-    pthread_mutex_unlock(&side->link->mutex);
+
+    struct pool *pool = &link->portal->pool;
+    bool was_live = queue_is_live(link->queue);
+    drain(side);
+    if (ibv_req_notify_cq(side->cq, 0)) {
+        fail(link, "cannot arm a completion queue", "");
+    }
+    drain(side);
+
+    bool has_news = was_live != queue_is_live(link->queue);
+    pthread_mutex_unlock(&link->mutex);
+    pool_wake(pool);
+    if (has_news || pool_needs_segment(pool)) {
+        eventfd_write(link->wake_fd, 1);
+    }
 }
 
 /* Ends the process if the device is removed: librdmacm cannot let go of one.
- * The agent starts another gateway. */
+ * The VM's other uplinks have gateways of their own. */
 static void *
 run_channel(void *channel)
 {
@@ -185,36 +228,27 @@ get_channel(struct ibv_context *device)
 
 /* Life cycle. */
 
-/* Returns false with errno set. */
+/* Registers 'size' bytes of 'memory', and makes a QP with 'cap'.  Returns
+ * false with errno set. */
 static bool
-open_side(struct link_side *side, const struct queue_config *config,
-          uint32_t n_requests, unsigned int pool_rights)
+open_side(struct link_side *side, struct ibv_pd *pd, uint8_t *memory,
+          size_t size, struct ibv_qp_cap cap)
 {
-    struct ibv_context *device = side->id->verbs;
-    struct ibv_comp_channel *channel = get_channel(device);
+    struct ibv_comp_channel *channel = get_channel(pd->context);
 
-    if (!channel || !(side->pd = ibv_alloc_pd(device))
-        || !(side->cq = ibv_create_cq(device,
-                                      (int) (n_requests + config->depth),
-                                      side, channel, 0))
+    if (!channel
+        || !(side->cq = ibv_create_cq(
+                 pd->context, (int) (cap.max_send_wr + cap.max_recv_wr), side,
+                 channel, 0))
         || (errno = ibv_req_notify_cq(side->cq, 0))
-        || !(side->messages = ibv_reg_mr(side->pd, config->messages,
-                                         QUEUE_MESSAGES_SIZE(config->depth),
-                                         IBV_ACCESS_LOCAL_WRITE))
-        || !(side->pool = ibv_reg_mr(side->pd, config->pool, config->pool_size,
-                                     IBV_ACCESS_LOCAL_WRITE | pool_rights))) {
+        || !(side->mr = ibv_reg_mr(pd, memory, size,
+                                   IBV_ACCESS_LOCAL_WRITE))) {
         return false;
     }
 
-    struct ibv_qp_init_attr init = {
-        .send_cq = side->cq, .recv_cq = side->cq, .qp_type = IBV_QPT_RC,
-        .cap = {
-            .max_send_wr = n_requests, .max_recv_wr = config->depth,
-            .max_send_sge = 1, .max_recv_sge = 1,
-            .max_inline_data = pool_rights ? 0 : NVME_RESPONSE_SIZE,
-        },
-    };
-    return !rdma_create_qp(side->id, side->pd, &init);
+    struct ibv_qp_init_attr init = { .send_cq = side->cq, .recv_cq = side->cq,
+                                     .qp_type = IBV_QPT_RC, .cap = cap };
+    return !rdma_create_qp(side->id, pd, &init);
 }
 
 static void
@@ -224,21 +258,14 @@ close_side(struct link_side *side)
         rdma_disconnect(side->id);
         rdma_destroy_qp(side->id);
     }
-    if (side->pool) {
-        ibv_dereg_mr(side->pool);
-    }
-    if (side->messages) {
-        ibv_dereg_mr(side->messages);
+    if (side->mr) {
+        ibv_dereg_mr(side->mr);
     }
     if (side->cq) {
         ibv_destroy_cq(side->cq);
     }
-    if (side->pd) {
-        ibv_dealloc_pd(side->pd);
-    }
-    side->pool = side->messages = NULL;
+    side->mr = NULL;
     side->cq = NULL;
-    side->pd = NULL;
 }
 
 /* 'link' is all zeros. */
@@ -250,34 +277,59 @@ link_init(struct link *link, int wake_fd)
     link->guest.link = link->array.link = link;
 }
 
+/* Returns the bytes that a link for 'request' registers, beside its portal's.
+ */
+size_t
+link_get_size(const struct nvme_request *request)
+{
+    return roundup(QUEUE_MESSAGES_SIZE(request->depth)
+                   + QUEUE_CAPSULES_SIZE(request->depth), POOL_PAGE);
+}
+
 /* Gives both ids of 'link', which have their devices, a QP.  Returns 0 or a
  * positive errno.  link_close() follows in either case. */
 int
-link_open(struct link *link, const struct nvme_request *request,
-          size_t pool_size)
+link_open(struct link *link, const struct nvme_request *request)
 {
-    size_t size = pool_size + QUEUE_MESSAGES_SIZE(request->depth);
-    uint8_t *memory = mmap(NULL, size, PROT_READ | PROT_WRITE,
-                           MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+    struct ibv_context *const devices[] = {
+        [PORTAL_GUEST] = link->guest.id->verbs,
+        [PORTAL_ARRAY] = link->array.id->verbs,
+    };
+    uint32_t depth = request->depth;
+    size_t size = link_get_size(request);
 
+    link->portal = portal_ref(request, devices);
+
+    uint8_t *memory = !link->portal ? MAP_FAILED
+                      : mmap(NULL, size, PROT_READ | PROT_WRITE,
+                             MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
     if (memory == MAP_FAILED) {
         return errno;
     }
     link->memory = memory;
     link->size = size;
 
-    struct queue_config config = {
-        .depth = request->depth, .is_admin = !request->queue, .pool = memory,
-        .pool_size = pool_size, .messages = memory + pool_size, .post = post,
-        .aux = link,
+    const struct queue_config config = {
+        .depth = depth, .is_admin = !request->queue, .messages = memory,
+        .capsules = memory + QUEUE_MESSAGES_SIZE(depth),
+        .pool = &link->portal->pool, .post = post, .wake = resume, .aux = link,
     };
-    if (!open_side(&link->array, &config, config.depth,
-                   IBV_ACCESS_REMOTE_READ | IBV_ACCESS_REMOTE_WRITE)
-        || !open_side(&link->guest, &config,
-                      QUEUE_GUEST_REQUESTS(config.depth), 0)) {
+    const struct ibv_qp_cap array_cap = {
+        .max_send_wr = depth, .max_recv_wr = depth, .max_send_sge = MAX_SGES,
+        .max_recv_sge = 1,
+    };
+    const struct ibv_qp_cap guest_cap = {
+        .max_send_wr = QUEUE_GUEST_REQUESTS(depth),
+        .max_recv_wr = QUEUE_RECEIVES(depth), .max_send_sge = 1,
+        .max_recv_sge = 1, .max_inline_data = NVME_RESPONSE_SIZE,
+    };
+    if (!open_side(&link->array, link->portal->pds[PORTAL_ARRAY],
+                   config.messages, QUEUE_MESSAGES_SIZE(depth), array_cap)
+        || !open_side(&link->guest, link->portal->pds[PORTAL_GUEST],
+                      config.capsules, QUEUE_CAPSULES_SIZE(depth),
+                      guest_cap)) {
         return errno ? errno : EIO;
     }
-    config.pool_key = link->array.pool->rkey;
     pthread_mutex_lock(&link->mutex);
     link->queue = queue_create(&config);
     pthread_mutex_unlock(&link->mutex);
@@ -290,18 +342,34 @@ void
 link_close(struct link *link)
 {
     pthread_mutex_lock(&link->mutex);
-    queue_destroy(link->queue);
+    struct queue *queue = link->queue;
     link->queue = NULL;
     link->has_failed = false;
     pthread_mutex_unlock(&link->mutex);
 
     close_side(&link->array);
     close_side(&link->guest);
+    queue_destroy(queue);
     if (link->memory) {
         munmap(link->memory, link->size);
     }
+    if (link->portal) {
+        portal_unref(link->portal);
+    }
+    link->portal = NULL;
     link->memory = NULL;
     link->size = 0;
+}
+
+/* Returns as queue_is_live(), and stores the queue's subsystem. */
+bool
+link_is_live(struct link *link, uint64_t *subsystemp)
+{
+    pthread_mutex_lock(&link->mutex);
+    bool is_live = link->queue && queue_is_live(link->queue);
+    *subsystemp = link->queue ? queue_get_subsystem(link->queue) : 0;
+    pthread_mutex_unlock(&link->mutex);
+    return is_live;
 }
 
 /* If so, 'failure' does not change any more. */

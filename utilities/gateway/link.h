@@ -7,8 +7,8 @@
 /* The two QPs of a queue, and the threads that serve them.
  * ========================================================
  *
- * A link has its own memory, which it registers once, and its own protection
- * domain on each device.  Each device has a thread that sleeps on a completion
+ * A link has its own memory for capsules and messages, and takes the payload's
+ * from its portal.  Each device has a thread that sleeps on a completion
  * channel.
  *
  * Place: connections.c opens and closes links.  queue.c says what to post.
@@ -20,7 +20,7 @@
 #include <rdma/rdma_cma.h>
 #include <stdbool.h>
 
-#include "gateway/nvme.h"
+#include "gateway/portal.h"
 
 #define LINK_FAILURE_SIZE 160
 
@@ -28,14 +28,13 @@
 struct link_side {
     struct link *link;          /* Immutable. */
     struct rdma_cm_id *id;      /* The caller's; it has the QP. */
-    struct ibv_pd *pd;
     struct ibv_cq *cq;
-    struct ibv_mr *messages, *pool;
+    struct ibv_mr *mr;          /* The capsules, or the messages. */
 };
 
 struct link {
     pthread_mutex_t mutex;
-    int wake_fd;                /* An eventfd, written after a failure. */
+    int wake_fd;                /* An eventfd, for the main thread. */
 
     /* Guarded by 'mutex'. */
     struct queue *queue;        /* NULL unless the link is open. */
@@ -44,13 +43,16 @@ struct link {
 
     /* The main thread's, and immutable while the link is open. */
     struct link_side guest, array;
-    uint8_t *memory;            /* The pool, and then the messages. */
+    struct portal *portal;
+    uint8_t *memory;            /* The messages, and then the capsules. */
     size_t size;                /* Of 'memory'. */
 };
 
 void link_init(struct link *, int wake_fd);
-int link_open(struct link *, const struct nvme_request *, size_t pool_size);
+size_t link_get_size(const struct nvme_request *);
+int link_open(struct link *, const struct nvme_request *);
 void link_close(struct link *);
 bool link_has_failed(struct link *);
+bool link_is_live(struct link *, uint64_t *subsystemp);
 
 #endif /* gateway/link.h */

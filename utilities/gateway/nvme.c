@@ -15,14 +15,16 @@ enum {
     SGL_ADDRESS = 24, SGL_SIZE = 32, SGL_KEY = 35, SGL_TYPE = 39,
     COMMAND_CNS = 40,
 };
+enum { CONNECT_SUBSYSTEM = 256, CONNECT_HOST = 512, NQN_SIZE = 256 };
+enum { REJECTION_STATUS = 2 };
 enum { RESPONSE_ID = 12, RESPONSE_STATUS = 14 };
 enum { IDENTITY_MDTS = 77, IDENTITY_IOCCSZ = 1792, IDENTITY_MSDBD = 1803 };
 
 /* Values. */
-enum { OPCODE_IDENTIFY = 6, OPCODE_FABRICS = 0x7f };
+enum { OPCODE_IDENTIFY = 6, OPCODE_FABRICS = 0x7f, FCTYPE_CONNECT = 1 };
 enum { TYPE_INLINE = 1, TYPE_KEYED = 0x40, TYPE_INVALIDATE = 0x4f };
 enum { WAY_TO_ARRAY = 1, WAY_MASK = 3 };
-enum { FUSE_FIRST = 1, FUSE_MASK = 3 };
+enum { FUSE_FIRST = 1, FUSE_SECOND = 2, FUSE_MASK = 3 };
 enum { CNS_CONTROLLER = 1, IOCCSZ_UNIT = 16, MAX_MDTS = 7 };
 
 _Static_assert(4096U << MAX_MDTS == NVME_MAX_TRANSFER, "in pages of 4 KiB");
@@ -80,6 +82,9 @@ nvme_decode_command(const uint8_t capsule[NVME_COMMAND_SIZE],
     *c = (struct nvme_command) {
         .id = get_le(capsule + COMMAND_ID, 2),
         .starts_pair = (capsule[COMMAND_FLAGS] & FUSE_MASK) == FUSE_FIRST,
+        .ends_pair = (capsule[COMMAND_FLAGS] & FUSE_MASK) == FUSE_SECOND,
+        .connects = opcode == OPCODE_FABRICS
+                    && capsule[COMMAND_FCTYPE] == FCTYPE_CONNECT,
         .identifies = opcode == OPCODE_IDENTIFY
                       && capsule[COMMAND_CNS] == CNS_CONTROLLER,
         .is_inline = type == TYPE_INLINE,
@@ -141,4 +146,45 @@ nvme_limit_controller(uint8_t *identity, size_t size)
         put_le(identity + IDENTITY_IOCCSZ, 4, max_ioccsz);
     }
     identity[IDENTITY_MSDBD] = 1;
+}
+
+/* Returns a number for the subsystem and the host that a Connect command's
+ * data name, or 0 if those are cut short.  Queues with equal numbers lead to
+ * the same namespaces.  Gateways of all releases must agree on it: it is
+ * FNV-1a of both NQNs, each with a null. */
+uint64_t
+nvme_hash_subsystem(const uint8_t *connect_data, size_t size)
+{
+    uint64_t hash = UINT64_C(0xcbf29ce484222325);
+
+    if (size < CONNECT_HOST + NQN_SIZE) {
+        return 0;
+    }
+    for (size_t at = CONNECT_SUBSYSTEM; at <= CONNECT_HOST; at += NQN_SIZE) {
+        uint8_t byte = 1;
+
+        for (size_t i = 0; byte && i < NQN_SIZE; i++) {
+            byte = connect_data[at + i];
+            hash = (hash ^ byte) * UINT64_C(0x100000001b3);
+        }
+    }
+    return hash;
+}
+
+/* Returns the status in the private data of an array's rejection, in words. */
+const char *
+nvme_explain_rejection(const uint8_t *private_data, size_t size)
+{
+    static const char *const texts[] = {
+        "no NVMe status", "invalid length of private data",
+        "invalid record format", "invalid queue ID",
+        "invalid size of the host's send queue",
+        "invalid size of the host's receive queue", "no resources",
+        "invalid IRD", "invalid ORD", "invalid controller ID",
+    };
+    size_t status = size < REJECTION_STATUS + 2 ? 0
+                    : get_le(private_data + REJECTION_STATUS, 2);
+
+    return status < sizeof texts / sizeof *texts ? texts[status]
+                                                 : "an unknown NVMe status";
 }

@@ -48,6 +48,8 @@ struct nvme_request {
 struct nvme_command {
     uint16_t id;
     bool starts_pair;           /* The first of two fused commands. */
+    bool ends_pair;             /* The second. */
+    bool connects;              /* Connect, whose data name a subsystem. */
     bool identifies;            /* Identify Controller, on an admin queue. */
     bool is_inline;             /* Its data, if any, are in the capsule. */
     bool is_unfit;              /* Its descriptor is beyond the limits. */
@@ -69,5 +71,7 @@ void nvme_set_buffer(uint8_t capsule[NVME_COMMAND_SIZE], uint64_t address,
 uint16_t nvme_response_id(const uint8_t response[NVME_RESPONSE_SIZE]);
 bool nvme_response_is_success(const uint8_t response[NVME_RESPONSE_SIZE]);
 void nvme_limit_controller(uint8_t *identity, size_t size);
+uint64_t nvme_hash_subsystem(const uint8_t *connect_data, size_t size);
+const char *nvme_explain_rejection(const uint8_t *private_data, size_t size);
 
 #endif /* gateway/nvme.h */

@@ -2,7 +2,7 @@
  * Copyright (c) 2026 The ovs-pvrdma authors.
  */
 
-/* The NVMe gateway of one VM on one host: its start, and its socket to the
+/* The NVMe gateway of one VM and one uplink: its start, and its socket to the
  * agent.  It runs under pvrdma-run, so it has its port and the host's adapters
  * as RDMA devices. */
 
@@ -62,7 +62,7 @@ read_agent(void)
         if (size < 0 && errno == EAGAIN) {
             break;
         }
-        if (received.version == GATEWAY_MSG_VERSION
+        if (gateway_msg_is_known(received.version)
             && size == (int64_t) gateway_config_size(&received)) {
             connections_configure(memcpy(&config, &received, size));
         } else {
@@ -80,8 +80,8 @@ serve(void)
     for (;;) {
         accept_agent();
         read_agent();
-        connections_run();
 
+        int timeout_ms = connections_run();
         const struct gateway_status *status = connections_get_status();
         if (fds[AGENT].fd >= 0) {
             bool is_sent = send(fds[AGENT].fd, status,
@@ -91,7 +91,7 @@ serve(void)
         } else if (!status->n_links) {
             return;
         }
-        poll(fds, N_FDS, -1);
+        poll(fds, N_FDS, timeout_ms);
     }
 }
 

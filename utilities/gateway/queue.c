@@ -5,64 +5,90 @@
 
 #include <stdlib.h>
 #include <string.h>
-#include <sys/param.h>
-
-#include "base/list.h"
 
 #define N_BUCKETS 256
 
+/* A receive of the guest's QP. */
 struct capsule {
     struct list node;           /* In 'arrived', until it has an I/O. */
     uint32_t size;
-    struct nvme_command command;
 };
 
-/* A command that has its pages.  It outlasts its capsule, since the guest may
- * send the next command before the response has completed here. */
+/* A command.  The guest may send the next one before the response to this one
+ * has completed here. */
 struct io {
-    struct list node;           /* In 'idle', 'placed', a bucket, or none. */
+    struct list node;           /* In 'idle', in 'ready', or alone. */
+    struct list id_node;        /* In a bucket of 'open', until the reply. */
     struct nvme_command command;
-    uint32_t capsule;           /* Index, until the response is posted. */
-    uint32_t page;              /* The first one in the pool. */
-    uint8_t n_awaited;          /* Completions before its next step. */
+    struct io *first, *second;  /* The other one of two fused commands. */
+
+    uint32_t size;              /* Of its payload. */
+    uint32_t capsule;           /* The receive that has inline data. */
+    struct pool_request request;        /* Also for the pages of 'second'. */
+    struct pool_segment *segment;       /* NULL while it has no pages. */
+    uint32_t page;
+
+    bool is_fetching;
+    uint8_t n_awaited;          /* Completions of the array's QP. */
     uint64_t posted_ns;         /* Of its last request to the guest. */
     uint8_t response[NVME_RESPONSE_SIZE];
 };
 
 struct queue {
     struct queue_config config;
-    struct capsule *capsules;   /* As many as the depth. */
-    struct io *ios;             /* Twice as many. */
-    uint64_t now_ns;            /* Of the present completion. */
+    struct pool_user user;
+    struct capsule *capsules;   /* As many as the receives. */
+    struct io *ios;             /* Twice as many as the depth. */
+    uint64_t now_ns;            /* Of the present call. */
 
     struct list arrived;        /* Capsules, the oldest first. */
     struct list idle;           /* I/Os that are free. */
-    struct list placed;         /* I/Os that are not passed yet, in order. */
-    struct list passed[N_BUCKETS];      /* Without a reply, by their ids. */
-    bool taken[QUEUE_MAX_POOL / QUEUE_PAGE];    /* Pages of the pool. */
+    struct list ready;          /* I/Os that lack only the lease, in order. */
+    struct list open[N_BUCKETS];        /* I/Os without a reply, by id. */
+    struct io *unpaired;        /* A first fused command, before the next. */
+    uint32_t n_unanswered;      /* I/Os whose response is not posted. */
+    uint32_t n_waiting;         /* Requests that the pool has yet to return. */
 
     uint64_t leased_until_ns;   /* Commands may pass before this time. */
     uint64_t probed_ns;         /* When the last probe was posted. */
     bool is_probing;            /* That probe has not completed. */
+
+    uint64_t subsystem;         /* Of the last Connect command, or 0. */
+    bool is_live;               /* A command has succeeded. */
 };
 
 static uint8_t *
 capsule_data(const struct queue *q, size_t index)
 {
-    return q->config.messages + index * NVME_MAX_CAPSULE;
+    return q->config.capsules + index * NVME_MAX_CAPSULE;
+}
+
+static uint8_t *
+command_data(const struct queue *q, const struct io *io)
+{
+    return q->config.messages + (io - q->ios) * NVME_COMMAND_SIZE;
 }
 
 static uint8_t *
 reply_data(const struct queue *q, size_t index)
 {
-    return capsule_data(q, q->config.depth) + index * NVME_RESPONSE_SIZE;
+    return command_data(q, &q->ios[2 * (size_t) q->config.depth])
+           + index * NVME_RESPONSE_SIZE;
 }
 
 static uint8_t *
-io_data(const struct queue *q, const struct io *io)
+payload(const struct io *io)
 {
-    return q->config.pool + (size_t) io->page * QUEUE_PAGE;
+    return io->size ? io->segment->data + (size_t) io->page * POOL_PAGE : NULL;
 }
+
+static uint32_t
+count_pages(const struct io *io)
+{
+    return io ? howmany(io->size, POOL_PAGE) : 0;
+}
+
+/* Posting. */
 
 static void
 post(const struct queue *q, struct queue_work work)
@@ -71,97 +97,156 @@ post(const struct queue *q, struct queue_work work)
 }
 
 static void
-post_io(const struct queue *q, struct io *io, enum queue_step step,
-        uint8_t *data, uint32_t size)
+post_io(const struct queue *q, struct io *io, struct queue_work work,
+        bool with_payload)
 {
+    work.index = io - q->ios;
+    work.command = &io->command;
+    if (with_payload) {
+        work.payload = payload(io);
+        work.payload_size = io->size;
+        work.segment = io->segment;
+    }
     io->posted_ns = q->now_ns;
-    post(q, (struct queue_work) { step, io - q->ios, data, size,
-                                  &io->command });
+    post(q, work);
 }
 
 static void
 await_capsule(const struct queue *q, uint32_t index)
 {
-    post(q, (struct queue_work) { QUEUE_CAPSULE, index, capsule_data(q, index),
-                                  NVME_MAX_CAPSULE, NULL });
+    post(q, (struct queue_work) { .step = QUEUE_CAPSULE, .index = index,
+                                  .message = capsule_data(q, index),
+                                  .message_size = NVME_MAX_CAPSULE });
 }
 
 static void
 await_reply(const struct queue *q, uint32_t index)
 {
-    post(q, (struct queue_work) { QUEUE_REPLY, index, reply_data(q, index),
-                                  NVME_RESPONSE_SIZE, NULL });
-}
-
-/* The pool. */
-
-static uint32_t
-count_pages(const struct nvme_command *command)
-{
-    return howmany(command->size, QUEUE_PAGE);
-}
-
-/* Finds the first 'n' free pages in a row, which are the likeliest to be in a
- * cache. */
-static bool
-find_pages(const struct queue *q, uint32_t n, uint32_t *firstp)
-{
-    uint32_t end = 0, run = 0;
-
-    while (run < n && end < q->config.pool_size / QUEUE_PAGE) {
-        run = q->taken[end++] ? 0 : run + 1;
-    }
-    *firstp = end - run;
-    return run == n;
-}
-
-/* Gives the oldest capsule an I/O, if there is room.  An array holds the first
- * of two fused commands until it has the second, so both must fit. */
-static bool
-place(struct queue *q)
-{
-    if (list_is_empty(&q->arrived) || list_is_empty(&q->idle)) {
-        return false;
-    }
-
-    struct capsule *c = LIST_ELEMENT(q->arrived.next, struct capsule, node);
-    struct io *io = LIST_ELEMENT(q->idle.prev, struct io, node);
-    uint32_t n = count_pages(&c->command);
-    uint32_t n_second = c->command.starts_pair
-                        ? NVME_MAX_TRANSFER / QUEUE_PAGE : 0;
-
-    if (!find_pages(q, n + n_second, &io->page)) {
-        return false;
-    }
-    memset(&q->taken[io->page], true, n);
-    list_remove(&c->node);
-    list_remove(&io->node);
-    list_push_back(&q->placed, &io->node);
-    io->command = c->command;
-    io->capsule = c - q->capsules;
-    io->n_awaited = io->command.to_array;
-    if (io->command.to_array) {
-        post_io(q, io, QUEUE_FETCH, io_data(q, io), io->command.size);
-    } else {
-        /* The array may report success without having written all. */
-        memset(io_data(q, io), 0, io->command.size);
-    }
-    return true;
+    post(q, (struct queue_work) { .step = QUEUE_REPLY, .index = index,
+                                  .message = reply_data(q, index),
+                                  .message_size = NVME_RESPONSE_SIZE });
 }
 
 /* From the guest to the array. */
 
-static const char *
-handle_capsule(struct queue *q, uint32_t index, uint32_t size)
+static struct io *
+find_open(const struct queue *q, uint16_t id)
 {
-    struct capsule *c = &q->capsules[index];
-
-    if (size < NVME_COMMAND_SIZE) {
-        return "the guest sent a capsule without a whole command";
+    LIST_FOR_EACH (struct io, io, id_node, &q->open[id % N_BUCKETS]) {
+        if (io->command.id == id) {
+            return io;
+        }
     }
-    nvme_decode_command(capsule_data(q, index), &c->command);
-    c->size = c->command.is_inline ? size : NVME_COMMAND_SIZE;
-    list_push_back(&q->arrived, &c->node);
+    return NULL;
+}
+
+/* 'io' has its data.  It is ready unless it is fused with one that has not. */
+static void
+note_filled(struct queue *q, struct io *io)
+{
+    struct io *first = io->first ? io->first : io, *second = first->second;
+
+    io->is_fetching = false;
+    if (!first->is_fetching && !(second && second->is_fetching)) {
+        list_push_back(&q->ready, &first->node);
+        if (second) {
+            list_push_back(&q->ready, &second->node);
+        }
+    }
+}
+
+static void
+fill(struct queue *q, struct io *io, struct pool_segment *segment,
+     uint32_t page)
+{
+    io->segment = io->size ? segment : NULL;
+    io->page = page;
+    if (io->command.to_array) {
+        post_io(q, io, (struct queue_work) { .step = QUEUE_FETCH }, true);
+        return;
+    }
+    if (io->size && io->command.is_inline) {
+        memcpy(payload(io), capsule_data(q, io->capsule) + NVME_COMMAND_SIZE,
+               io->size);
+        await_capsule(q, io->capsule);
+    } else if (io->size) {
+        /* The array may report success without having written all. */
+        memset(payload(io), 0, io->size);
+    }
+    note_filled(q, io);
+}
+
+/* The request of 'io' has its pages. */
+static void
+start(struct queue *q, struct io *io)
+{
+    const struct pool_request *r = &io->request;
+
+    fill(q, io, r->segment, r->page);
+    if (io->second) {
+        fill(q, io->second, r->segment, r->page + count_pages(io));
+    }
+}
+
+static void
+ask_for_pages(struct queue *q, struct io *io)
+{
+    io->request = (struct pool_request) {
+        .user = &q->user, .n_pages = count_pages(io) + count_pages(io->second),
+    };
+    if (!io->request.n_pages || pool_take(q->config.pool, &io->request)) {
+        start(q, io);
+    } else {
+        q->n_waiting++;
+    }
+}
+
+/* An array holds the first of two fused commands until it has the second, so
+ * pages for the first alone could block the pool. */
+static void
+admit(struct queue *q, struct io *io)
+{
+    struct io *first = q->unpaired;
+
+    q->unpaired = NULL;
+    if (first && io->command.ends_pair) {
+        first->second = io;
+        io->first = first;
+    }
+    if (first) {
+        ask_for_pages(q, first);
+    }
+    if (io->command.starts_pair) {
+        q->unpaired = io;
+    } else if (!io->first) {
+        ask_for_pages(q, io);
+    }
+}
+
+/* Gives the oldest capsule an I/O.  Returns NULL or a violation. */
+static const char *
+take_capsule(struct queue *q)
+{
+    struct capsule *c = list_pop(&q->arrived, offsetof(struct capsule, node));
+    struct io *io = LIST_ELEMENT(q->idle.prev, struct io, node);
+
+    list_remove(&io->node);
+    *io = (struct io) { .capsule = c - q->capsules, .is_fetching = true };
+    memcpy(command_data(q, io), capsule_data(q, io->capsule),
+           NVME_COMMAND_SIZE);
+    nvme_decode_command(command_data(q, io), &io->command);
+    if (find_open(q, io->command.id)) {
+        return "the guest sent two commands with one id";
+    }
+    list_push_back(&q->open[io->command.id % N_BUCKETS], &io->id_node);
+    q->n_unanswered++;
+
+    io->size = io->command.is_inline ? c->size - NVME_COMMAND_SIZE
+                                     : io->command.size;
+    if (!io->command.is_inline || !io->size) {
+        await_capsule(q, io->capsule);
+    }
+    admit(q, io);
     return NULL;
 }
 
@@ -186,48 +271,65 @@ check_lease(struct queue *q)
     return false;
 }
 
-static struct io *
-find_passed(const struct queue *q, uint16_t id)
-{
-    LIST_FOR_EACH (struct io, io, node, &q->passed[id % N_BUCKETS]) {
-        if (io->command.id == id) {
-            return io;
-        }
-    }
-    return NULL;
-}
-
 /* An unfit command goes without a buffer, so that the array refuses it. */
 static void
 pass(struct queue *q, struct io *io)
 {
-    uint8_t *capsule = capsule_data(q, io->capsule);
-
-    if (!io->command.is_inline) {
-        nvme_set_buffer(capsule, (uintptr_t) io_data(q, io), io->command.size,
-                        q->config.pool_key);
+    if (io->command.connects) {
+        q->subsystem = nvme_hash_subsystem(payload(io), io->size);
     }
-    list_remove(&io->node);
-    list_push_back(&q->passed[io->command.id % N_BUCKETS], &io->node);
+    if (!io->command.is_inline) {
+        nvme_set_buffer(command_data(q, io), (uintptr_t) payload(io), io->size,
+                        io->size ? io->segment->key : 0);
+    }
     io->n_awaited = 2;          /* The reply can precede the completion. */
-    post_io(q, io, QUEUE_PASS, capsule, q->capsules[io->capsule].size);
+    post_io(q, io, (struct queue_work) { .step = QUEUE_PASS,
+                                         .message = command_data(q, io),
+                                         .message_size = NVME_COMMAND_SIZE },
+            io->command.is_inline);
+}
+
+/* Goes on with the commands that have waited for pages, or for the lease. */
+void
+queue_resume(struct queue *q, uint64_t now_ns)
+{
+    struct pool_request *r = NULL;
+
+    q->now_ns = now_ns;
+    while (q->n_waiting && (r = pool_next_granted(q->config.pool, &q->user))) {
+        q->n_waiting--;
+        start(q, LIST_ELEMENT(r, struct io, request));
+    }
+    if (!list_is_empty(&q->ready) && check_lease(q)) {
+        LIST_FOR_EACH_POP (struct io, io, node, &q->ready) {
+            pass(q, io);
+        }
+    }
 }
 
 static const char *
 advance(struct queue *q)
 {
-    while (place(q)) {
-        continue;
+    const char *violation = NULL;
+
+    while (!violation && !list_is_empty(&q->arrived)
+           && !list_is_empty(&q->idle) && q->n_unanswered < q->config.depth) {
+        violation = take_capsule(q);
     }
-    LIST_FOR_EACH_SAFE (struct io, io, node, &q->placed) {
-        if (io->n_awaited || !check_lease(q)) {
-            break;
-        }
-        if (find_passed(q, io->command.id)) {
-            return "the guest sent two commands with one id";
-        }
-        pass(q, io);
+    if (!violation) {
+        queue_resume(q, q->now_ns);
     }
+    return violation;
+}
+
+static const char *
+handle_capsule(struct queue *q, uint32_t index, uint32_t size)
+{
+    if (size < NVME_COMMAND_SIZE) {
+        return "the guest sent a capsule without a whole command";
+    }
+    q->capsules[index].size = size;
+    list_push_back(&q->arrived, &q->capsules[index].node);
     return NULL;
 }
 
@@ -239,41 +341,54 @@ respond_if_due(struct queue *q, struct io *io)
     if (--io->n_awaited) {
         return;
     }
-    await_capsule(q, io->capsule);
+    q->n_unanswered--;
     if (io->command.to_guest && nvme_response_is_success(io->response)) {
         if (io->command.identifies && q->config.is_admin) {
-            nvme_limit_controller(io_data(q, io), io->command.size);
+            nvme_limit_controller(payload(io), io->size);
         }
-        post_io(q, io, QUEUE_STORE, io_data(q, io), io->command.size);
+        post_io(q, io, (struct queue_work) { .step = QUEUE_STORE }, true);
     }
-    post_io(q, io, QUEUE_RESPOND, io->response, sizeof io->response);
+    post_io(q, io, (struct queue_work) { .step = QUEUE_RESPOND,
+                                         .message = io->response,
+                                         .message_size = NVME_RESPONSE_SIZE },
+            false);
 }
 
 static const char *
 handle_reply(struct queue *q, uint32_t index, uint32_t size)
 {
     const uint8_t *reply = reply_data(q, index);
-    struct io *io = find_passed(q, nvme_response_id(reply));
+    struct io *io = find_open(q, nvme_response_id(reply));
 
-    if (size != NVME_RESPONSE_SIZE || !io) {
+    if (size != NVME_RESPONSE_SIZE || !io || !io->n_awaited) {
         return "the array sent a response that answers no command";
     }
     if (io->command.is_unfit && nvme_response_is_success(reply)) {
         return "the guest sent a command with more than 512 KiB or with a "
                "list of descriptors, and the array did not refuse it";
     }
+    q->is_live = q->is_live || nvme_response_is_success(reply);
     memcpy(io->response, reply, sizeof io->response);
-    list_remove(&io->node);
+    list_remove(&io->id_node);
     await_reply(q, index);
     respond_if_due(q, io);
     return NULL;
 }
 
 static void
+release_pages(const struct queue *q, struct io *io)
+{
+    if (io->segment) {
+        pool_release(q->config.pool, io->segment, io->page, count_pages(io));
+        io->segment = NULL;
+    }
+}
+
+static void
 finish(struct queue *q, struct io *io)
 {
     renew_lease(q, io->posted_ns);
-    memset(&q->taken[io->page], false, count_pages(&io->command));
+    release_pages(q, io);
     list_push_back(&q->idle, &io->node);
 }
 
@@ -292,7 +407,7 @@ queue_complete(struct queue *q, enum queue_step step, uint32_t index,
         break;
     case QUEUE_FETCH:
         renew_lease(q, q->ios[index].posted_ns);
-        q->ios[index].n_awaited = 0;
+        note_filled(q, &q->ios[index]);
         break;
     case QUEUE_PROBE:
         renew_lease(q, q->probed_ns);
@@ -313,39 +428,67 @@ queue_complete(struct queue *q, enum queue_step step, uint32_t index,
     return violation ? violation : advance(q);
 }
 
+/* Has the array executed a command?  The first one is NVMe's Connect. */
+bool
+queue_is_live(const struct queue *q)
+{
+    return q->is_live;
+}
+
+/* Returns nvme_hash_subsystem() of the queue's Connect command, or 0. */
+uint64_t
+queue_get_subsystem(const struct queue *q)
+{
+    return q->subsystem;
+}
+
 /* Returns a queue that has posted its receives, or NULL without memory. */
 struct queue *
 queue_create(const struct queue_config *config)
 {
     size_t n_ios = 2 * (size_t) config->depth;
     struct queue *q = calloc(1, sizeof *q);
+    struct io *ios = calloc(n_ios, sizeof *ios);
+    struct capsule *capsules = calloc(QUEUE_RECEIVES(config->depth),
+                                      sizeof *capsules);
 
-    if (!q || !(q->capsules = calloc(config->depth, sizeof *q->capsules))
-        || !(q->ios = calloc(n_ios, sizeof *q->ios))) {
-        queue_destroy(q);
+    if (!q || !ios || !capsules) {
+        free(capsules);
+        free(ios);
+        free(q);
         return NULL;
     }
     q->config = *config;
+    q->capsules = capsules;
+    q->ios = ios;
+    pool_join(&q->user, config->wake, config->aux);
     list_init(&q->arrived);
     list_init(&q->idle);
-    list_init(&q->placed);
+    list_init(&q->ready);
     for (size_t i = 0; i < N_BUCKETS; i++) {
-        list_init(&q->passed[i]);
+        list_init(&q->open[i]);
     }
     for (size_t i = 0; i < n_ios; i++) {
         list_push_back(&q->idle, &q->ios[i].node);
     }
-    for (uint32_t i = 0; i < config->depth; i++) {
+    for (uint32_t i = 0; i < QUEUE_RECEIVES(config->depth); i++) {
         await_capsule(q, i);
+    }
+    for (uint32_t i = 0; i < config->depth; i++) {
         await_reply(q, i);
     }
     return q;
 }
 
+/* Gives the pages of 'q' to other queues, so both of its QPs must be gone. */
 void
 queue_destroy(struct queue *q)
 {
     if (q) {
+        pool_leave(q->config.pool, &q->user);
+        for (size_t i = 0; i < 2 * (size_t) q->config.depth; i++) {
+            release_pages(q, &q->ios[i]);
+        }
         free(q->capsules);
         free(q->ios);
         free(q);

@@ -8,70 +8,84 @@
  * ============================================
  *
  * The guest names its own memory in each command.  The queue gives the command
- * a buffer of its pool instead, and moves the data between the two:
+ * pages of the array's pool instead, and moves the data between the two:
  *
  *     guest --CAPSULE-->  wait for pages  --FETCH-->  --PASS-->  array
  *     guest <--RESPOND--  <--STORE--                  <--REPLY-- array
  *
- * Commands reach the array in their order.  A command is passed only if the
- * guest's QP has answered a request of the last QUEUE_LEASE_NS; else a PROBE
- * asks it.  So a gateway that was stopped or cut off passes nothing that the
- * guest has given up meanwhile.
+ * NVMe orders no commands, so each is passed as soon as it has its data.  Two
+ * fused commands get their pages together, and are passed together.
+ *
+ * A command is passed only if the guest's QP has answered a request of the
+ * last QUEUE_LEASE_NS; else a PROBE asks it.  So a gateway that was stopped or
+ * cut off passes nothing that the guest has given up meanwhile.
+ *
+ * A capsule is copied out of its receive, which is posted again at once.  So a
+ * deep queue needs no more than QUEUE_RECEIVES().  In a longer burst the guest's
+ * QP gets an RNR NAK, and repeats its capsule when a receive is posted.
  *
  * Place: link.c posts the steps and reports their completions.  This module
  * has no I/O and no clock.
  *
- * Thread-safety: none.
+ * Thread-safety: none.  pool_wake() must follow each function.
  *
  * Trust: capsules are the guest's, and replies the array's; neither changes
  * after its completion.  The array can read and write the pool at any time, so
  * the pool has only payload. */
 
+#include <sys/param.h>
+
 #include "base/clock.h"
-#include "gateway/nvme.h"
+#include "gateway/pool.h"
 
 #define QUEUE_LEASE_NS CLOCK_NS_PER_S
-#define QUEUE_PAGE 4096
 
-/* Two fused commands need their buffers at once. */
-#define QUEUE_MIN_POOL ((size_t) 2 * NVME_MAX_TRANSFER)
-#define QUEUE_MAX_POOL ((size_t) 8 * NVME_MAX_TRANSFER)
-
-/* For a queue of DEPTH commands: the bytes of 'messages', and the requests
- * that the guest's QP may have to hold.  The other work queues need DEPTH. */
-#define QUEUE_MESSAGES_SIZE(DEPTH) \
-    ((size_t) (DEPTH) * (NVME_MAX_CAPSULE + NVME_RESPONSE_SIZE))
+/* For a queue of DEPTH commands: its receives on the guest's QP, and the
+ * requests that this QP may have to hold.  The array's QP needs DEPTH of each.
+ */
+#define QUEUE_RECEIVES(DEPTH) MIN(DEPTH, 32)
 #define QUEUE_GUEST_REQUESTS(DEPTH) (4 * (DEPTH) + 1)
+
+/* The bytes of its 'capsules' and its 'messages'. */
+#define QUEUE_CAPSULES_SIZE(DEPTH) \
+    ((size_t) QUEUE_RECEIVES(DEPTH) * NVME_MAX_CAPSULE)
+#define QUEUE_MESSAGES_SIZE(DEPTH) \
+    ((size_t) (DEPTH) * (2 * NVME_COMMAND_SIZE + NVME_RESPONSE_SIZE))
 
 enum queue_step {
     /* On the guest's QP. */
-    QUEUE_CAPSULE,              /* A receive, in 'messages'. */
-    QUEUE_FETCH,                /* A READ, into the pool. */
+    QUEUE_CAPSULE,              /* A receive. */
+    QUEUE_FETCH,                /* A READ, into the payload. */
     QUEUE_PROBE,                /* A WRITE of no bytes. */
-    QUEUE_STORE,                /* A WRITE, without a completion. */
+    QUEUE_STORE,                /* A WRITE of the payload; no completion. */
     QUEUE_RESPOND,              /* An inline SEND. */
 
     /* On the array's. */
-    QUEUE_PASS,                 /* A SEND, from 'messages'. */
-    QUEUE_REPLY,                /* A receive, in 'messages'. */
+    QUEUE_PASS,                 /* A SEND, with any data of the capsule. */
+    QUEUE_REPLY,                /* A receive. */
 };
 
+/* A request has a message, a payload, both in this order, or neither. */
 struct queue_work {
     enum queue_step step;
     uint32_t index;             /* For queue_complete(). */
-    uint8_t *data;
-    uint32_t size;
+    uint8_t *message;
+    uint32_t message_size;
+    uint8_t *payload;           /* In 'segment'. */
+    uint32_t payload_size;
+    const struct pool_segment *segment;
     const struct nvme_command *command;         /* With the guest's buffer. */
 };
 
+/* No peer has a key to 'capsules' or 'messages'. */
 struct queue_config {
     uint32_t depth;
     bool is_admin;
-    uint8_t *messages;          /* No peer has a key to these. */
-    uint8_t *pool;
-    size_t pool_size;           /* From QUEUE_MIN_POOL to QUEUE_MAX_POOL. */
-    uint32_t pool_key;          /* For the array. */
+    uint8_t *capsules;          /* For the guest's QP. */
+    uint8_t *messages;          /* For the array's QP. */
+    struct pool *pool;
     void (*post)(void *aux, const struct queue_work *);
+    void (*wake)(void *aux);    /* Is to call queue_resume(); see pool_join(). */
     void *aux;
 };
 
@@ -79,5 +93,9 @@ struct queue *queue_create(const struct queue_config *);
 void queue_destroy(struct queue *);
 const char *queue_complete(struct queue *, enum queue_step, uint32_t index,
                            uint32_t size, uint64_t now_ns);
+void queue_resume(struct queue *, uint64_t now_ns);
+
+bool queue_is_live(const struct queue *);
+uint64_t queue_get_subsystem(const struct queue *);
 
 #endif /* gateway/queue.h */

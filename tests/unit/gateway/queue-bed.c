@@ -9,14 +9,16 @@
 
 struct bed bed;
 
+static uint8_t capsules[QUEUE_CAPSULES_SIZE(BED_DEPTH)];
 static uint8_t messages[QUEUE_MESSAGES_SIZE(BED_DEPTH)];
-static uint8_t pool[QUEUE_MIN_POOL];
+static uint8_t memory[2][POOL_SEGMENT_SIZE];
+static struct pool_segment segments[2];
 
 /* Data are a mark at the start of each page, which depends on the command. */
 static void
 put_marks(uint8_t *data, uint32_t size, uint8_t id)
 {
-    for (uint32_t i = 0; i < size; i += QUEUE_PAGE) {
+    for (uint32_t i = 0; i < size; i += POOL_PAGE) {
         data[i] = id | 0x80;
     }
 }
@@ -24,43 +26,83 @@ put_marks(uint8_t *data, uint32_t size, uint8_t id)
 static void
 check_marks(const uint8_t *data, uint32_t size, uint8_t id, bool may_lack)
 {
-    for (uint32_t i = 0; i < size; i += QUEUE_PAGE) {
+    for (uint32_t i = 0; i < size; i += POOL_PAGE) {
         FUZZ_CHECK(data[i] == (id | 0x80) || (may_lack && !data[i]));
+    }
+}
+
+/* Takes the oldest command with the id of 'c' out of 'bed.sent'. */
+static struct bed_sent
+take_sent(const uint8_t c[64])
+{
+    struct bed_sent *at = bed.sent, *end = &bed.sent[bed.n_unpassed--];
+
+    while (at < end && memcmp(&at->command[2], &c[2], 2) != 0) {
+        at++;
+    }
+    FUZZ_CHECK(at < end && (!bed.next_number || at->number == bed.next_number));
+
+    const struct bed_sent sent = *at;
+    bool is_fused = at + 1 < end && at[1].number == sent.number + 1
+                    && c[1] % 4 == 1 && at[1].command[1] % 4 == 2;
+    bed.next_number = is_fused ? sent.number + 1 : 0;
+    memmove(at, at + 1, (end - at - 1) * sizeof *at);
+    return sent;
+}
+
+static void
+check_buffer(struct bed_held *h, const struct queue_work *work)
+{
+    const uint8_t *c = h->command;
+    uint64_t address = 0;
+    uint32_t key = 0;
+
+    memcpy(&address, c + 24, 8);
+    memcpy(&h->size, c + 32, 3);
+    memcpy(&key, c + 35, 4);
+    FUZZ_CHECK(c[39] == 0x40 && !work->payload_size
+               && (h->size ? key - POOL_KEY < bed.pool.n_segments : !key));
+    if (h->size) {
+        const uint8_t *start = memory[key - POOL_KEY];
+
+        h->data = (uint8_t *) (uintptr_t) address;
+        FUZZ_CHECK(h->data >= start
+                   && h->data + h->size <= start + POOL_SEGMENT_SIZE);
+        check_marks(h->data, h->size, c[2], !(c[c[0] == 0x7f ? 4 : 0] & 1));
     }
 }
 
 static void
 hold(const struct queue_work *work)
 {
-    const uint8_t *sent = bed.sent[bed.n_passed++ % BED_RING], *c = work->data;
+    const uint8_t *c = work->message;
+    const struct bed_sent sent = take_sent(c);
     struct bed_held *h = &bed.held[bed.n_held++];
-    uint64_t address = 0;
-    uint32_t key = 0;
+    bool is_inline = sent.command[39] == 1;
 
-    FUZZ_CHECK(bed.n_held <= BED_DEPTH
+    FUZZ_CHECK(bed.n_held <= BED_DEPTH && work->message_size == 64
                && bed.now_ns < bed.proven_ns + QUEUE_LEASE_NS);
-    FUZZ_CHECK(!memcmp(c, sent, sent[39] == 1 ? 64 : 24)
-               && !memcmp(c + 40, sent + 40, 24));
-    *h = (struct bed_held) { .data = pool };
+    FUZZ_CHECK(!memcmp(c, sent.command, is_inline ? 64 : 24)
+               && !memcmp(c + 40, sent.command + 40, 24));
+    *h = (struct bed_held) { .data = memory[0] };
     memcpy(h->command, c, sizeof h->command);
-    bed.passed_size = work->size;
-    if (sent[39] == 1) {
+    bed.n_passed++;
+    bed.passed_size = work->message_size + work->payload_size;
+    if (is_inline) {
+        check_marks(work->payload, work->payload_size, c[2], false);
         return;
     }
-    memcpy(&address, c + 24, 8);
-    memcpy(&h->size, c + 32, 3);
-    memcpy(&key, c + 35, 4);
-    FUZZ_CHECK(c[39] == 0x40 && work->size == 64
-               && key == (h->size ? POOL_KEY : 0));
-    if (h->size) {
-        h->data = (uint8_t *) (uintptr_t) address;
-        FUZZ_CHECK(h->data >= pool && h->data + h->size <= pool + sizeof pool);
-        check_marks(h->data, h->size, c[2], !(c[c[0] == 0x7f ? 4 : 0] & 1));
-    }
+    check_buffer(h, work);
     for (const struct bed_held *other = bed.held; other < h; other++) {
         FUZZ_CHECK(other->data + other->size <= h->data
                    || h->data + h->size <= other->data);
     }
+}
+
+static void
+wake(void *aux)
+{
+    bed.is_woken = true;
 }
 
 static void
@@ -99,16 +141,35 @@ complete(const struct queue_work *work, uint32_t size)
 }
 
 void
+bed_add_segment(void)
+{
+    size_t n = bed.pool.n_segments;
+
+    if (n < sizeof segments / sizeof *segments) {
+        put_marks(memory[n], sizeof memory[n], UINT8_MAX);
+        segments[n] = (struct pool_segment) { .data = memory[n],
+                                              .key = POOL_KEY + n };
+        pool_set_limit(&bed.pool, n + 1);
+        pool_add(&bed.pool, &segments[n]);
+    }
+}
+
+void
 bed_start(void)
 {
-    queue_destroy(bed.queue);
+    if (bed.queue) {
+        queue_destroy(bed.queue);
+        while (bed.pool.n_segments) {
+            FUZZ_CHECK(pool_remove(&bed.pool, false));
+        }
+    }
     memset(&bed, 0, sizeof bed);
-    put_marks(pool, sizeof pool, UINT8_MAX);
+    pool_init(&bed.pool);
+    bed_add_segment();
     bed.now_ns = 2 * QUEUE_LEASE_NS;
     bed.queue = queue_create(&(struct queue_config) {
-        .depth = BED_DEPTH, .is_admin = true, .messages = messages,
-        .pool = pool, .pool_size = sizeof pool, .pool_key = POOL_KEY,
-        .post = post,
+        .depth = BED_DEPTH, .is_admin = true, .capsules = capsules,
+        .messages = messages, .pool = &bed.pool, .post = post, .wake = wake,
     });
 }
 
@@ -119,8 +180,12 @@ bed_send(const uint8_t command[64], uint32_t size)
     const struct queue_work *work = take(&bed.capsules);
 
     if (work) {
-        memcpy(bed.sent[bed.n_sent++ % BED_RING], command, 64);
-        memcpy(work->data, command, 64);
+        struct bed_sent *sent = &bed.sent[bed.n_unpassed++];
+
+        sent->number = ++bed.n_sent;
+        memcpy(sent->command, command, 64);
+        memcpy(work->message, command, 64);
+        put_marks(work->message + 64, work->message_size - 64, command[2]);
         complete(work, size);
     }
 }
@@ -137,14 +202,14 @@ bed_run_guest(void)
         return false;
     }
     if (work->step == QUEUE_STORE) {
-        check_marks(work->data, work->size, work->command->id, true);
+        check_marks(work->payload, work->payload_size, work->command->id, true);
         bed.n_stored++;
         return true;
     }
     if (work->step == QUEUE_FETCH) {
-        put_marks(work->data, work->size, work->command->id);
+        put_marks(work->payload, work->payload_size, work->command->id);
     } else if (work->step == QUEUE_RESPOND) {
-        FUZZ_CHECK(!memcmp(work->data + 12, &work->command->id, 2));
+        FUZZ_CHECK(!memcmp(work->message + 12, &work->command->id, 2));
         bed.n_responses++;
     }
     bed.proven_ns = posted_ns;
@@ -169,8 +234,8 @@ bed_reply_raw(uint16_t id, uint16_t status, uint32_t size)
         }
     }
     if (work) {
-        memcpy(work->data + 12, &id, 2);
-        memcpy(work->data + 14, &status, 2);
+        memcpy(work->message + 12, &id, 2);
+        memcpy(work->message + 14, &status, 2);
         complete(work, size);
     }
 }
@@ -187,10 +252,21 @@ bed_reply(unsigned int held, uint16_t status, bool writes)
     }
 }
 
+static bool
+run_pool(void)
+{
+    bed.is_woken = false;
+    pool_wake(&bed.pool);
+    if (bed.is_woken && !bed.violation) {
+        queue_resume(bed.queue, bed.now_ns);
+    }
+    return bed.is_woken;
+}
+
 void
 bed_settle(void)
 {
-    while (bed_run_guest() || bed_run_array()) {
+    while (bed_run_guest() || bed_run_array() || run_pool()) {
         continue;
     }
 }

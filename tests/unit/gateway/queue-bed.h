@@ -6,8 +6,9 @@
 
 /* A guest, an array and their QPs around one queue of a gateway, for its unit
  * test and its fuzzer.  The bed aborts if the queue overruns a work queue,
- * changes a command or their order, gives two commands one page, passes a
- * command without a lease, or gives the guest another command's data. */
+ * changes a command, parts fused commands, gives two commands one page, passes
+ * a command without a lease, gives either side another command's data, or
+ * keeps a page after its end. */
 
 #include "gateway/queue.h"
 
@@ -19,6 +20,11 @@ struct bed_fifo {
     unsigned int head, tail;
 };
 
+struct bed_sent {
+    uint8_t command[64];
+    unsigned int number;        /* Counts from 1. */
+};
+
 /* A command that the array has. */
 struct bed_held {
     uint8_t command[64];
@@ -28,11 +34,16 @@ struct bed_held {
 
 extern struct bed {
     struct queue *queue;
+    struct pool pool;           /* Starts with one segment. */
+    bool is_woken;              /* The pool has asked for queue_resume(). */
     const char *violation;      /* After it, all steps do nothing. */
     uint64_t now_ns;
     uint64_t proven_ns;         /* The guest has answered a request of then. */
     struct bed_fifo capsules, to_guest, replies, to_array;
-    uint8_t sent[BED_RING][64]; /* The guest's commands. */
+    struct bed_sent sent[BED_RING];     /* Not passed yet, the oldest first. */
+    unsigned int n_unpassed;
+    unsigned int next_number;   /* The command that must be passed next, or 0.
+                                 */
     unsigned int n_sent, n_passed, n_stored, n_responses;
     uint32_t passed_size;       /* Of the last capsule. */
     struct bed_held held[BED_DEPTH];
@@ -40,6 +51,7 @@ extern struct bed {
 } bed;
 
 void bed_start(void);
+void bed_add_segment(void);
 void bed_send(const uint8_t command[64], uint32_t size);
 bool bed_run_guest(void);
 bool bed_run_array(void);

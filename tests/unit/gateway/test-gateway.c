@@ -2,7 +2,7 @@
  * Copyright (c) 2026 The ovs-pvrdma authors.
  */
 
-/* The queue of an NVMe gateway, and its decoders. */
+/* The queue of an NVMe gateway, its pool and its decoders. */
 
 #include <string.h>
 
@@ -90,11 +90,126 @@ static void
 test_gateway_keeps_fused_commands_together(void)
 {
     bed_start();
-    send_keyed(READ, 1, 4096);
+    send_keyed(READ, 1, 65536);
     send_keyed(COMPARE | FIRST, 2, MOST);
     send_keyed(WRITE | SECOND, 3, MOST);
+    CU_ASSERT(bed.n_held == 1);
     reply(0, 0, true);
     CU_ASSERT(bed.n_held == 2);
+
+    /* The second has its data first, and so has the next command. */
+    bed_start();
+    bed_send((uint8_t[64]) { COMPARE, FIRST >> 8, 1, [33] = 2, [39] = KEYED },
+             64);
+    bed_send((uint8_t[64]) { WRITE, SECOND >> 8, 2, [39] = INLINE }, 64 + 512);
+    send_keyed(READ, 3, 512);
+    CU_ASSERT(bed.n_held == 3 && bed.held[0].command[2] == 3);
+}
+
+static void
+test_gateway_lets_small_commands_overtake(void)
+{
+    bed_start();
+    for (int id = 0; id < 4; id++) {
+        send_keyed(READ, id, MOST);
+    }
+    send_as(INLINE, WRITE, 4, 4096);
+    send_keyed(WRITE, 5, 32768);
+    send_keyed(EVENT, 6, 0);
+    CU_ASSERT(bed.n_held == 5 && bed.n_unpassed == 2);
+}
+
+static void
+test_gateway_uses_a_new_segment(void)
+{
+    bed_start();
+    for (int id = 0; id < 4; id++) {
+        send_keyed(WRITE, id, MOST);
+    }
+    pool_set_limit(&bed.pool, 2);
+    CU_ASSERT(bed.n_held == 2 && pool_needs_segment(&bed.pool));
+    bed_add_segment();
+    bed_settle();
+    CU_ASSERT(bed.n_held == 4 && !pool_needs_segment(&bed.pool));
+
+    /* It goes after a whole round without use, and the first one stays. */
+    pool_age(&bed.pool);
+    CU_ASSERT(!pool_remove(&bed.pool, true));
+    while (bed.n_held) {
+        reply(0, 0, false);
+    }
+    send_keyed(READ, 1, 4096);
+    reply(0, 0, true);
+    CU_ASSERT(pool_remove(&bed.pool, true) != NULL);
+    pool_age(&bed.pool);
+    CU_ASSERT(!pool_remove(&bed.pool, true));
+}
+
+static void
+count_wake(void *n)
+{
+    ++*(int *) n;
+}
+
+/* Another queue keeps the pool full of small commands. */
+static void
+test_gateway_does_not_starve_large_commands(void)
+{
+    enum { N = POOL_SEGMENT_PAGES / POOL_SMALL_PAGES };
+    struct pool_request small[N];
+    struct pool_user other;
+    int n_wakes = 0, n_small = 0;
+
+    bed_start();
+    pool_join(&other, count_wake, &n_wakes);
+    for (int i = 0; i < N; i++) {
+        small[i] = (struct pool_request) { .user = &other,
+                                           .n_pages = POOL_SMALL_PAGES };
+        CU_ASSERT(pool_take(&bed.pool, &small[i]));
+    }
+    send_keyed(READ, 1, MOST);
+    for (; n_small < N && !bed.n_held; n_small++) {
+        struct pool_request *r = &small[n_small];
+
+        pool_release(&bed.pool, r->segment, r->page, r->n_pages);
+        r->segment = NULL;
+        CU_ASSERT(pool_take(&bed.pool, r)
+                  == (n_small < POOL_RESERVE_PAGES / POOL_SMALL_PAGES));
+        bed_settle();
+    }
+    CU_ASSERT(bed.n_held == 1 && !n_wakes);
+
+    /* The end of the large one serves the small ones that have waited. */
+    reply(0, 0, true);
+    CU_ASSERT(n_wakes == 1);
+    while (pool_next_granted(&bed.pool, &other)) {
+        continue;
+    }
+    for (const struct pool_request *r = small; r < &small[N]; r++) {
+        CU_ASSERT_FATAL(r->segment != NULL);
+        pool_release(&bed.pool, r->segment, r->page, r->n_pages);
+    }
+    pool_leave(&bed.pool, &other);
+}
+
+static void
+test_gateway_tells_its_subsystem(void)
+{
+    const uint8_t connect = 1;
+    uint8_t a[1024] = { [256] = 'a' }, b[1024] = { [256] = 'b' };
+
+    CU_ASSERT(nvme_hash_subsystem(a, 1024) != nvme_hash_subsystem(b, 1024));
+    b[256] = 'a';
+    b[16] = 7;                  /* The controller's id. */
+    CU_ASSERT(nvme_hash_subsystem(a, 1024) == nvme_hash_subsystem(b, 1024));
+
+    bed_start();
+    for (int i = 0; i < 2; i++) {
+        send_keyed(FABRICS, connect, 1024);
+        CU_ASSERT(queue_get_subsystem(bed.queue) && !queue_is_live(bed.queue));
+        reply(0, i ? 0 : FAILED, false);
+    }
+    CU_ASSERT(queue_is_live(bed.queue));
 }
 
 static void
@@ -172,6 +287,10 @@ main(void)
         { "no earlier data", test_gateway_gives_no_earlier_data },
         { "a full pool", test_gateway_waits_for_its_pool },
         { "fused commands", test_gateway_keeps_fused_commands_together },
+        { "small commands", test_gateway_lets_small_commands_overtake },
+        { "large commands", test_gateway_does_not_starve_large_commands },
+        { "segments", test_gateway_uses_a_new_segment },
+        { "subsystems", test_gateway_tells_its_subsystem },
         { "no late write", test_gateway_passes_no_late_write },
         { "limits", test_gateway_lowers_limits },
         { "refusals", test_gateway_refuses },
