@@ -360,7 +360,16 @@
       force.  With <code>roce</code> its VM can take that path, at that MTU.
       <code>max-rate</code> is its rate limit in force, in bits a second.
       <code>pod</code> is its Kubernetes pod, as <code>NAMESPACE/POD</code>.
-      An NVMe gateway's port has its VM's port in <code>gateway-for</code>.
+      An NVMe gateway's port has its VM's port in <code>gateway-for</code>, and
+      its uplink in <code>gateway-uplink</code>.  While it retires,
+      <code>gateway-retires</code> is <code>safely</code> or
+      <code>forced</code>.  While its VM is on another host,
+      <code>gateway-paths</code> has a word
+      <var>address</var><code>/</code><var>subsystem</var><code>/</code><var>state</var>
+      for each path.  A VM's port has <code>gateway-off</code> if its options
+      allow no gateway.  During a handover it has a sentence in
+      <code>gateway-handover</code>, and the addresses whose paths a gateway is
+      to end in <code>gateway-end-</code><var>gateway</var>.
     </column>
   </table>
 
@@ -417,7 +426,8 @@
       of peers.  With <code>ports-in-use</code> it writes <ref
       table="Host_Private" column="ports_in_use"/>.  With <code>dhcp</code> it
       knows the port option of that name.  With <code>nvme-gateway</code> it
-      starts NVMe gateways.
+      starts NVMe gateways.  With <code>gateway-handover</code> it hands their
+      paths over, and knows <code>wire-vlan</code>.
       An uplink of type <code>roce</code> has the key
       <code>roce/</code><var>switch</var><code>/</code><var>name</var>, with
       <code>up</code> and its MTU, or <code>down:</code> and the reason.
@@ -441,7 +451,10 @@
       stays with this host, and up: draining cuts no guest off.  Hosts cannot
       change it.
     </column>
-    <column name="external_ids">See above.</column>
+    <column name="external_ids">
+      With <code>drain-ends-traffic</code> the drain may end a VM's last NVMe
+      path.
+    </column>
   </table>
 
   <table name="Host_Private" title="Whether a host lives">
@@ -555,7 +568,9 @@
       With <code>nvme</code>, VMs reach it through a gateway on each host that
       has an HCA as uplink; see <code>ovs-pvrdma-nvme</code>(8).
     </column>
-    <column name="external_ids">See above.</column>
+    <column name="external_ids">
+      <code>wire-vlan</code> is the only VLAN on which a gateway may reach it.
+    </column>
   </table>
 
   <table name="Connection" title="A connection of the database server">

@@ -163,6 +163,8 @@ TESTSUITE_HELPERS = \
 	tests/system/lib/vm-dead-hosts.py \
 	tests/system/lib/vm-dhcp.py \
 	tests/system/lib/vm-hard-moves.py \
+	tests/system/lib/gateway_guest.py \
+	tests/system/lib/vm-gateway-fabrics.py \
 	tests/system/lib/vm-gateway.py \
 	tests/system/lib/vm-migration.py \
 	tests/system/lib/vm-succession.py \

@@ -145,6 +145,8 @@ utilities_pvrdma_ctl_SOURCES = \
 	utilities/ctl/commands/define-uplinks.c \
 	utilities/ctl/commands/define.c \
 	utilities/ctl/commands/define.h \
+	utilities/ctl/commands/drain.c \
+	utilities/ctl/commands/drain.h \
 	utilities/ctl/commands/generic.c \
 	utilities/ctl/commands/generic.h \
 	utilities/ctl/commands/json-output.c \
@@ -214,6 +216,7 @@ utilities_pvrdma_ctl_SOURCES = \
 	utilities/ctl/guard/change.c \
 	utilities/ctl/guard/change.h \
 	utilities/ctl/guard/dhcp.c \
+	utilities/ctl/guard/gateways.c \
 	utilities/ctl/guard/guard.c \
 	utilities/ctl/guard/guard.h \
 	utilities/ctl/guard/hosts.c \

@@ -20,6 +20,7 @@
 #include "ctl/base/warnings.h"
 #include "ctl/commands/cdi.h"
 #include "ctl/commands/define.h"
+#include "ctl/commands/drain.h"
 #include "ctl/commands/generic.h"
 #include "ctl/commands/json-output.h"
 #include "ctl/db/hostnames.h"
@@ -175,6 +176,7 @@ register_commands(void)
     ctl_register_commands(attach_commands);
     ctl_register_commands(define_commands);
     ctl_register_commands(define_uplink_commands);
+    ctl_register_commands(drain_commands);
     ctl_register_commands(export_commands);
     ctl_register_commands(outcome_commands);
     ctl_register_commands(pvctl_host_commands);

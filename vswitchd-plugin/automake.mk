@@ -62,6 +62,7 @@ libpvrdma_settings_la_SOURCES = \
 	vswitchd-plugin/common/source-address.h \
 	vswitchd-plugin/common/sinks.c \
 	vswitchd-plugin/common/sinks.h \
+	vswitchd-plugin/common/gateway-keys.h \
 	vswitchd-plugin/common/host-keys.h \
 	vswitchd-plugin/common/state-file.c \
 	vswitchd-plugin/common/state-file.h \
@@ -235,16 +236,26 @@ libpvrdma_agent_a_SOURCES = \
 	vswitchd-plugin/agent/connect/wish.h \
 	vswitchd-plugin/agent/far.c \
 	vswitchd-plugin/agent/far.h \
+	vswitchd-plugin/agent/gateway/gateway-files.c \
+	vswitchd-plugin/agent/gateway/gateway-files.h \
+	vswitchd-plugin/agent/gateway/gateway-paths.c \
+	vswitchd-plugin/agent/gateway/gateway-paths.h \
 	vswitchd-plugin/agent/gateway/gateway-process.c \
 	vswitchd-plugin/agent/gateway/gateway-process.h \
 	vswitchd-plugin/agent/gateway/gateway-routes.c \
 	vswitchd-plugin/agent/gateway/gateway-routes.h \
 	vswitchd-plugin/agent/gateway/gateways.c \
 	vswitchd-plugin/agent/gateway/gateways.h \
+	vswitchd-plugin/agent/gateway/handover-plan.c \
+	vswitchd-plugin/agent/gateway/handover-plan.h \
+	vswitchd-plugin/agent/gateway/handover.c \
+	vswitchd-plugin/agent/gateway/handover.h \
 	vswitchd-plugin/agent/handlers.c \
 	vswitchd-plugin/agent/handlers.h \
 	vswitchd-plugin/agent/observers.c \
 	vswitchd-plugin/agent/observers.h \
+	vswitchd-plugin/agent/path/array-sources.c \
+	vswitchd-plugin/agent/path/array-sources.h \
 	vswitchd-plugin/agent/path/path-rules.c \
 	vswitchd-plugin/agent/path/path-rules.h \
 	vswitchd-plugin/agent/path/path.c \
@@ -382,6 +393,8 @@ libpvrdma_agent_a_SOURCES = \
 	vswitchd-plugin/agent/uplink/hca-state.h \
 	vswitchd-plugin/agent/uplink/hca-watch.c \
 	vswitchd-plugin/agent/uplink/hca-watch.h \
+	vswitchd-plugin/agent/uplink/host-routes.c \
+	vswitchd-plugin/agent/uplink/host-routes.h \
 	vswitchd-plugin/agent/uplink/link-vlan.c \
 	vswitchd-plugin/agent/uplink/link-vlan.h \
 	vswitchd-plugin/agent/uplink/roce-uplinks.c \

@@ -3,17 +3,35 @@
  */
 
 /* port_options_parse(): any text as names and values of a port's options,
- * "NAME=VALUE" in lines. */
+ * "NAME=VALUE" in lines.  Each value also stands for a gateway's paths. */
 
 #include <config.h>
 
 #include "fuzz/fuzz.h"
 
+#include "agent/gateway/gateway-paths.h"
 #include "common/pod-name.h"
 #include "common/port-options.h"
 #include "common/roce-options.h"
+#include "openvswitch/dynamic-string.h"
 #include "smap.h"
 #include "util.h"
+
+static void
+check_gateway_paths(const char *text)
+{
+    struct gateway_path *paths = NULL, *again = NULL;
+    struct ds ds = DS_EMPTY_INITIALIZER;
+    size_t n = gateway_paths_parse(text, &paths);
+
+    for (size_t i = 0; i < n; i++) {
+        gateway_path_format(&paths[i], &ds);
+    }
+    FUZZ_CHECK(gateway_paths_parse(ds_cstr(&ds), &again) == n);
+    ds_destroy(&ds);
+    free(again);
+    free(paths);
+}
 
 int
 LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
@@ -34,6 +52,7 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         if (value) {
             *value++ = '\0';
             smap_replace(&options, line, value);
+            check_gateway_paths(value);
         }
     }
     char *error = port_options_parse("p1", &options, &parsed);

@@ -8,18 +8,21 @@
  *
  * It serves the file DISK at port 4420, and answers all commands with success.
  * Without DISK it moves no data, and so takes almost no time.  It refuses
- * queues of more than N_ENTRIES entries. */
+ * queues of more than MAX_ENTRIES entries.  It appends the source and the
+ * traffic class of each admin queue to the file $NVME_ARRAY_LOG. */
 
 #include <arpa/inet.h>
 #include <fcntl.h>
 #include <pthread.h>
 #include <rdma/rdma_verbs.h>
 #include <sys/mman.h>
+#include <sys/resource.h>
 #include <unistd.h>
 
 #include "scale/scale.h"
 
-enum { N_ENTRIES = 32, DISK_SIZE = 512 << 10, BLOCK = 512 };
+enum { MAX_ENTRIES = 128, DISK_SIZE = 512 << 10, MAX_IO = 128 << 10 };
+enum { BLOCK = 512 };
 enum { WRITE = 1, READ = 2, INLINE = 1, BAD_QUEUE_SIZE = 4 };
 
 struct __attribute__((packed)) capsule {
@@ -38,8 +41,9 @@ struct __attribute__((packed)) capsule {
 struct queue {
     struct rdma_cm_id *id;
     struct ibv_mr *mr, *data_mr;
-    struct capsule capsules[2 * N_ENTRIES];
-    uint8_t data[DISK_SIZE];
+    uint32_t n_entries;
+    uint8_t data[MAX_IO];
+    struct capsule capsules[];  /* Twice as many as entries. */
 };
 
 static uint8_t *disk;
@@ -58,7 +62,7 @@ move_data(struct queue *q, const struct capsule *c)
     size_t size = c->size[0] | c->size[1] << 8 | c->size[2] << 16;
     uint8_t *at = disk + c->block * BLOCK;
 
-    CHECK(c->block * BLOCK + size <= DISK_SIZE);
+    CHECK(size <= MAX_IO && c->block * BLOCK + size <= DISK_SIZE);
     if (c->opcode == READ) {
         return await_send(q, rdma_post_write(
             q->id, NULL, memcpy(q->data, at, size), size, q->data_mr,
@@ -91,7 +95,7 @@ serve(void *q_)
          n++) {
         struct capsule *c = (struct capsule *) (uintptr_t) wc.wr_id;
         bool is_io = disk && (c->opcode == READ || c->opcode == WRITE);
-        int flags = n % N_ENTRIES ? 0 : IBV_SEND_SIGNALED;
+        int flags = n % q->n_entries ? 0 : IBV_SEND_SIGNALED;
 
         c->response[0] = 1;     /* The controller's id, or its readiness. */
         c->response[6] = c->id;
@@ -106,30 +110,46 @@ serve(void *q_)
 }
 
 static void
-accept_queue(struct rdma_cm_id *id)
+accept_queue(struct rdma_cm_id *id, uint32_t n_entries)
 {
-    const uint8_t reply[32] = { [2] = N_ENTRIES };
+    const uint8_t reply[32] = { [2] = n_entries };
+    size_t size = 2 * sizeof(struct capsule) * n_entries;
     struct rdma_conn_param param = {
         .private_data = reply, .private_data_len = sizeof reply,
         .initiator_depth = 1, .rnr_retry_count = 7,
     };
     struct ibv_qp_init_attr init = {
         .qp_type = IBV_QPT_RC,
-        .cap = { 2 * N_ENTRIES, 2 * N_ENTRIES, 1, 1, 0 },
+        .cap = { 2 * n_entries, 2 * n_entries, 1, 1, 0 },
     };
-    struct queue *q = calloc(1, sizeof *q);
+    struct queue *q = calloc(1, sizeof *q + size);
     pthread_t thread;
 
     CHECK(q && !rdma_create_qp(id, NULL, &init));
     q->id = id;
-    q->mr = rdma_reg_msgs(id, q->capsules, sizeof q->capsules);
+    q->n_entries = n_entries;
+    q->mr = rdma_reg_msgs(id, q->capsules, size);
     q->data_mr = rdma_reg_msgs(id, q->data, sizeof q->data);
     CHECK(q->mr && q->data_mr);
-    for (int i = 0; i < 2 * N_ENTRIES; i++) {
+    for (uint32_t i = 0; i < 2 * n_entries; i++) {
         CHECK(await_capsule(q, &q->capsules[i]));
     }
     rdma_accept(id, &param);
     CHECK(!pthread_create(&thread, NULL, serve, q));
+}
+
+static void
+log_request(struct rdma_cm_id *id)
+{
+    const struct sockaddr_in *from = (void *) rdma_get_peer_addr(id);
+    const char *path = getenv("NVME_ARRAY_LOG");
+    FILE *log = path ? fopen(path, "ae") : NULL;
+
+    if (log) {
+        fprintf(log, "from %s tos %u\n", inet_ntoa(from->sin_addr),
+                id->route.path_rec->traffic_class);
+        fclose(log);
+    }
 }
 
 int
@@ -140,7 +160,11 @@ main(int argc, char *argv[])
                                .sin_port = htons(4420) };
     struct rdma_cm_event *event = NULL;
     struct rdma_cm_id *listener = NULL;
+    struct rlimit files;        /* Each queue takes two. */
 
+    getrlimit(RLIMIT_NOFILE, &files);
+    files.rlim_cur = files.rlim_max;
+    setrlimit(RLIMIT_NOFILE, &files);
     CHECK(channel && argc > 1 && inet_aton(argv[1], &own.sin_addr));
     if (argc > 2) {
         int fd = open(argv[2], O_RDWR | O_CREAT, 0600);
@@ -158,8 +182,11 @@ main(int argc, char *argv[])
         const uint8_t *request = event->param.conn.private_data;
 
         if (event->event == RDMA_CM_EVENT_CONNECT_REQUEST) {
-            if (request[6] < N_ENTRIES && !request[7]) {
-                accept_queue(event->id);
+            if (!request[2]) {
+                log_request(event->id);
+            }
+            if (request[6] < MAX_ENTRIES && !request[7]) {
+                accept_queue(event->id, request[6] + 1);
             } else {
                 rdma_reject(event->id, (uint8_t[]) { 0, 0, BAD_QUEUE_SIZE, 0 },
                             4);

@@ -679,4 +679,6 @@ static const struct command commands[] = {
     { "expose", do_expose }, { "digest", do_digest }, { NULL, NULL },
 };
 
-const struct role initiator_role = { "initiator", true, start, run, commands };
+const struct role initiator_role = {
+    "initiator", true, start, run, commands, 0,
+};

@@ -348,4 +348,4 @@ static const struct command commands[] = {
     { "access", do_access }, { NULL, NULL },
 };
 
-const struct role target_role = { "target", false, start, run, commands };
+const struct role target_role = { "target", false, start, run, commands, 0 };

@@ -5,14 +5,14 @@
 /* Plays QEMU and a guest with NVMe over RDMA against a pvrdma-vm process, for
  * hosts on which booting a guest takes too long.
  *
- * usage: vm-nvme initiator|target SOCKET ADDRESS
+ * usage: vm-nvme initiator|multipath|target SOCKET ADDRESS
  *
  * ADDRESS is the port's.  If SOCKET is a port's directory instead, the device
  * runs in threads of this process, unconfined, where valgrind can count it.
  *
  * The program reads lines of a command and KEY=VALUE words, and answers each
  * with a line of KEY=VALUE words; the first line comes unasked.  I/O goes on
- * between commands.  Both roles have:
+ * between commands.  All roles have:
  *
  *   reset       Resets the device, as a reboot does, and probes it again.
  *
@@ -175,15 +175,19 @@ main(int argc, char *argv[])
 
     role = argc != 4 ? NULL
            : !strcmp(argv[1], initiator_role.name) ? &initiator_role
+           : !strcmp(argv[1], multipath_role.name) ? &multipath_role
            : !strcmp(argv[1], target_role.name) ? &target_role : NULL;
     if (!role) {
-        fputs("usage: vm-nvme initiator|target SOCKET ADDRESS\n", stderr);
+        fputs("usage: vm-nvme initiator|multipath|target SOCKET ADDRESS\n",
+              stderr);
         return 2;
     }
     parse_gid(argv[3], own_gid);
     setvbuf(stdin, NULL, _IONBF, 0);    /* poll() must see all input. */
 
-    const struct drv_config config = { RAM_SIZE, role->contiguous };
+    const struct drv_config config = {
+        role->ram_size ? role->ram_size : RAM_SIZE, role->contiguous,
+    };
     must(!stat(argv[2], &status) && S_ISDIR(status.st_mode)
          ? vm_host_start(argv[2], DOORBELLS_TRAPPED, &host, &fd)
          : vm_client_connect(argv[2], &fd), argv[2]);
@@ -193,7 +197,7 @@ main(int argc, char *argv[])
         putchar('\n');
         fflush(stdout);
         for (bool has_input = false; !has_input; ) {
-            has_input = vm_kernel_run(&kernel, STDIN_FILENO, 1000);
+            has_input = vm_kernel_run(&kernel, STDIN_FILENO, 100);
             role->run();
         }
         if (!fgets(line, sizeof line, stdin)) {

@@ -84,9 +84,10 @@ struct role {
     void (*start)(void);        /* At first, and after each reset. */
     void (*run)(void);          /* After each vm_kernel_run(). */
     const struct command *commands;     /* Ends with a NULL name. */
+    size_t ram_size;            /* 0: the default. */
 };
 
-extern const struct role initiator_role, target_role;
+extern const struct role initiator_role, multipath_role, target_role;
 extern struct vm_kernel kernel;
 
 void must(int error, const char *what);

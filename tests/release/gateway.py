@@ -1,24 +1,22 @@
 # SPDX-License-Identifier: Apache-2.0
 # Copyright (c) 2026 The ovs-pvrdma authors.
-"""A VM keeps the release's NVMe gateway on h1 while all else is upgraded."""
+"""A VM keeps the release's NVMe gateway on h1 while all else is upgraded, and
+then gets today's."""
 import contextlib
 import json
 from pathlib import Path
 
-from commands import ctl
+from commands import ctl, wait_for
+from far import ended
 from machines import fabric
 from moves import install, state_version, versions
 from nvme_array import Array
 from played_qemu import Mover
-from played_vm import IO, Vm
+from played_vm import Vm
 from versions import agent, check_runs, restart
 
-ARRAY, ADDRESS = fabric.ARRAYS[0], '10.9.9.1'
+ADDRESS = '10.9.9.1'
 DISK = Path('array.disk')
-
-# Precedes the sandbox's command.
-WITH_FABRIC = ['sh', '-c', 'PVRDMA_SYSFS=$PWD/sysfs PVRDMA_FABRIC=$PWD/f '
-               'exec "$@"', 'sh']
 
 
 def gateway_pid():
@@ -26,6 +24,18 @@ def gateway_pid():
         return json.loads(agent('h1', 'pvrdma/show', port, '--format=json'))[0]
 
     return show(show('vm')['gateways'][0]['name'])['sessions'][0]['pid']
+
+
+def replace_gateway(vm):
+    """A gateway of 0.7.0 does not tell which paths are last ones."""
+    pid = gateway_pid()
+    assert agent('h1', 'pvrdma/replace-gateways')
+    wait_for('the advice',
+             lambda: '--end-traffic' in agent('h1', 'pvrdma/show', 'vm'))
+    vm.run('status', losses=0)
+    assert agent('h1', 'pvrdma/replace-gateways', '--end-traffic')
+    wait_for('the end of the gateway', lambda: ended(pid))
+    wait_for('the paths', lambda: 'live=2' in vm.run('status'))
 
 
 def outlives_upgrade():
@@ -36,16 +46,17 @@ def outlives_upgrade():
         array.start(DISK)
         ctl('--wait=hosts switch-add dvs0 -- switch-add-host dvs0 h1 h2 '
             '-- uplink-add dvs0 h1 fake0 -- uplink-add dvs0 h2 fake0 '
-            f'-- native-add dvs0 {ARRAY} protocol=nvme '
-            f'-- port-add dvs0 vm host=h1,h2 ip={ADDRESS}')
+            f'-- port-add dvs0 vm host=h1,h2 ip={ADDRESS}'
+            + ''.join(f' -- native-add dvs0 {one} protocol=nvme'
+                      for one in fabric.ARRAYS))
         vm, twin = (
             stack.enter_context(Vm(install(version, host), 'vm', ADDRESS, role,
                                    host=host))
-            for host, version, role in (('h1', old, 'initiator'),
+            for host, version, role in (('h1', old, 'multipath'),
                                         ('h2', new, None)))
         qemu = Mover(vm.run, vm.socket, twin.socket)
-        for line in ('connect to=' + ARRAY, 'io op=write n=4 size=131072',
-                     f'start n=0 {IO}'):
+        for line in (*(f'add to={one}' for one in fabric.ARRAYS),
+                     'io n=8 size=131072', 'start size=16384 depth=8'):
             vm.run(line)
         for host in 'h2', 'h1':
             restart(host, 'ovs-pvrdmad', new)
@@ -56,6 +67,10 @@ def outlives_upgrade():
         install(new, 'h1')
         vm.reload()
         vm.wait_for_io()
-        vm.run('stop')
-        assert vm.disk() == DISK.read_bytes()
+        vm.run('status', losses=0)
         check_runs(gateway_pid(), old, 'ovs-pvrdma-nvme')
+
+        replace_gateway(vm)
+        check_runs(gateway_pid(), new, 'ovs-pvrdma-nvme')
+        vm.run('stop', losses=2, fewest=1)
+        assert vm.disk() == DISK.read_bytes()

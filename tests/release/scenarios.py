@@ -13,6 +13,7 @@ from typing import Callable, NamedTuple
 import direct
 import gateway
 import moves
+import nvme_array
 import released
 import stored
 from commands import TIMEOUT, on, vsctl, wait_for
@@ -500,9 +501,9 @@ OF_DIRECT_STREAMS = [] if IS_BEFORE_0_5 else [
         "its host opens a direct stream to today's": released_agent_dials}),
 ]
 OF_GATEWAYS = [
-    Scenario('gateway', gateway.WITH_FABRIC + sandbox(
+    Scenario('gateway', nvme_array.WITH_FABRIC + sandbox(
         OLD, '--hosts 2 --bare --network loopback --trust vm-user'), {
-        'its NVMe gateway outlives an upgrade and two moves':
+        'its NVMe gateway outlives an upgrade, and is then replaced':
             gateway.outlives_upgrade}),
 ] if HAS_GATEWAY else []
 ALL = {released.FIRST[:7]: OF_ANY,

@@ -23,6 +23,7 @@ tests_vm_nvme_CPPFLAGS = $(AM_CPPFLAGS)
 tests_vm_nvme_LDADD = tests/libvmdriver.la libpvrdma-vm.la libpvrdma.la
 tests_vm_nvme_SOURCES = \
 	tests/programs/vm-nvme-initiator.c \
+	tests/programs/vm-nvme-multipath.c \
 	tests/programs/vm-nvme-target.c \
 	tests/programs/vm-nvme.c \
 	tests/programs/vm-nvme.h \

@@ -22,6 +22,7 @@
 #define DRAIN_TIMEOUT_MS 30000
 
 uint8_t vm_kernel_path_mtu = 3;
+uint8_t vm_kernel_traffic_class;
 
 int64_t
 vm_kernel_now_ms(void)
@@ -268,6 +269,7 @@ vm_link_connect(struct vm_link *link, const uint8_t gid[16], uint16_t port,
     req.retry_count = RETRIES;
     req.path_mtu = vm_kernel_path_mtu;
     req.ack_timeout = ACK_TIMEOUT;
+    req.traffic_class = vm_kernel_traffic_class;
     memcpy(req.sgid, link->kernel->gid, sizeof req.sgid);
     memcpy(req.dgid, gid, sizeof req.dgid);
     memcpy(link->peer_gid, gid, sizeof link->peer_gid);

@@ -83,6 +83,7 @@ struct vm_kernel {
 };
 
 extern uint8_t vm_kernel_path_mtu;      /* Of requests; as enum ibv_mtu. */
+extern uint8_t vm_kernel_traffic_class; /* Of requests. */
 
 int vm_kernel_start(struct vm_kernel *, struct vm_driver *,
                     const uint8_t gid[16]);

@@ -83,7 +83,8 @@ copy_req(struct cursor *c, struct drv_mad *mad)
     fixed(c, 32, 0xffffffff);   /* Both LIDs are permissive. */
     bytes(c, mad->sgid, sizeof mad->sgid);
     bytes(c, mad->dgid, sizeof mad->dgid);
-    seek(c, 93);
+    seek(c, 92);
+    field(c, 8, &mad->traffic_class);
     fixed(c, 8, 64);            /* Hop limit. */
     seek(c, 95);
     field(c, 5, &mad->ack_timeout);

@@ -41,6 +41,7 @@ struct drv_mad {
 
     /* REQ. */
     uint64_t service_id, port, retry_count, path_mtu, ack_timeout;
+    uint64_t traffic_class;
     uint8_t sgid[16], dgid[16];
 
     /* REJ. */

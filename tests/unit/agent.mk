@@ -12,11 +12,13 @@ tests_unit_test_agent_CPPFLAGS = $(AGENT_CPPFLAGS) -I$(srcdir)/tests
 tests_unit_test_agent_SOURCES = \
 	tests/unit/agent/test-agent.c \
 	tests/unit/agent/test-agent.h \
+	tests/unit/agent/test-array-sources.c \
 	tests/unit/agent/test-attempt-window.c \
 	tests/unit/agent/test-backlog.c \
 	tests/unit/agent/test-claims.c \
 	tests/unit/agent/test-events.c \
 	tests/unit/agent/test-far-share.c \
+	tests/unit/agent/test-handover.c \
 	tests/unit/agent/test-hca-state.c \
 	tests/unit/agent/test-hca-watch.c \
 	tests/unit/agent/test-host-config.c \

@@ -35,6 +35,7 @@
 #include "agent/connect/floods.h"
 #include "agent/far.h"
 #include "agent/gateway/gateways.h"
+#include "agent/gateway/handover.h"
 #include "agent/observers.h"
 #include "agent/peer/ipsec.h"
 #include "agent/port/mobility.h"
@@ -46,6 +47,7 @@
 #include "agent/report/top.h"
 #include "agent/tap-maker.h"
 #include "agent/ud/companion.h"
+#include "agent/uplink/host-routes.h"
 #include "agent/uplink/roce-uplinks.h"
 #include "agent/uplink/taps.h"
 #include "agent/uplink/uplinks.h"
@@ -413,6 +415,7 @@ run_once(struct ovs_view *view, struct host_config *hc)
     vm_user_run();
     last_policy_run();
     bool changed = uplinks_run();
+    changed = host_routes_run() || changed;
     if ((hc->name && cluster_run(hc)) || changed) {
         registry_refresh();
     }
@@ -436,6 +439,7 @@ wait_once(const struct agent_exit *exit, struct ovs_view *view,
 {
     ovs_view_wait(view);
     uplinks_wait();
+    host_routes_wait();
     cluster_wait();
     far_wait();
     channel_stream_wait();
@@ -496,6 +500,7 @@ main(int argc, char *argv[])
     }
     last_policy_init();
     uplinks_init();
+    handover_init();
     far_init();
     struct ovs_view *view = ovs_view_create(remote);
     realise_init(ovs_view_get_idl(view));
@@ -515,6 +520,7 @@ main(int argc, char *argv[])
         wait_once(&exit_request, view, unixctl);
     }
 
+    handover_destroy();
     gateways_destroy(exit_request.cleanup);
     if (exit_request.cleanup) {
         cluster_withdraw();
@@ -527,6 +533,7 @@ main(int argc, char *argv[])
     companion_clear();
     registry_destroy(exit_request.cleanup);
     uplinks_destroy();
+    host_routes_destroy();
     far_destroy();
     cluster_destroy();
     last_policy_destroy();

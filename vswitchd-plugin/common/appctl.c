@@ -59,6 +59,7 @@ const struct appctl_usage appctl_usages[] = {
     { "pvrdma/health", "" },
     { "pvrdma/history", "[--format=json]" },
     { "pvrdma/metrics", "" },
+    { "pvrdma/replace-gateways", "[port] [--end-traffic]" },
     { "pvrdma/retry-streams", "" },
     { "pvrdma/top", "[port] [--interval=ms] [--format=json]" },
     { "pvrdma/trace", "src-port dst [--qp-type=RC|UC|UD] [--format=json]" },

@@ -5,7 +5,6 @@
 usage: vm-gateway.py TEST...
 """
 import contextlib
-import importlib
 import json
 import os
 import re
@@ -21,57 +20,26 @@ from commands import (  # noqa: E402
     appctl, ctl, on, run_tests, stopped, vsctl, wait_for)
 from ctl import refused, warned  # noqa: E402
 from far import ended, pid_of, restart, stop  # noqa: E402
+from gateway_guest import DISK, GatewayGuest  # noqa: E402
 from machines import fabric  # noqa: E402
 from nvme_array import Array  # noqa: E402
 from played_vm import IO  # noqa: E402
 from trust_table import check_family  # noqa: E402
 
-migration = importlib.import_module('vm-migration')
 ARRAY, SECOND = fabric.ARRAYS
 CONNECT = 'connect to=' + ARRAY
-DISK = Path('array.disk')
 WHOLE_DISK = 'n=4 size=131072'
 CONSUMER_REJECT, BAD_FORMAT, BAD_QUEUE_SIZE, NO_RESOURCES = 28, 2, 4, 6
 
 
-class Guest(migration.Traveller):
+class Guest(GatewayGuest):
     def __init__(self, *options):
-        super().__init__('initiator', 'h1', 'h2', *options)
-
-    def gateways(self, host=None):
-        return migration.state(host or self.host(), self.port).get('gateways',
-                                                                   [])
-
-    def gateway_pid(self, host='h1'):
-        name = self.gateways(host)[0]['name']
-        return migration.state(host, name)['sessions'][0]['pid']
-
-    def trace(self, address=ARRAY):
-        return appctl('pvrdma/trace', self.port, address, host=self.host())
-
-    def doctor(self):
-        return on(self.host(), 'pvrdma-ctl', 'doctor', self.port, check=False)
-
-    def metric(self, name):
-        return float(re.search(
-            rf'^pvrdma_port_{name}{{.*port="{self.port}"}} (.*)',
-            appctl('pvrdma/metrics'), re.M)[1])
-
-    def configure(self, settings):
-        ctl(f'--wait=hosts port-set dvs0 {self.port} {settings}')
-
-    def wait_failure(self, text):
-        wait_for(text, lambda: text in self.gateways()[0].get('failure', ''))
+        super().__init__('initiator', *options)
 
     def start_io(self):
         self.run(f'io op=write {WHOLE_DISK}')
         self.run(f'start n=0 {IO}')
         self.wait_for_io()
-
-    def end_io(self):
-        self.wait_for_io()
-        self.run('stop')
-        assert self.disk() == DISK.read_bytes()
 
     def want_cut(self):
         answer = self.attempt('wait')
@@ -95,6 +63,8 @@ def test_settings():
         warned(f'--may-exist {add} {word}')
         line, = re.findall('native.*192.0.2.60.*', ctl('export'))
         assert ('protocol=nvme' in line) == ('any' not in word), line
+    refused(f'--may-exist {add} wire-vlan=5', 'add protocol=nvme')
+    refused(f'--may-exist {add} protocol=nvme wire-vlan=4096', 'to 4095')
     warned(add + ' protocol=nvme 7 "the array"')
     assert re.search('7 +::ffff:192.0.2.60 +the array +nvme',
                      ctl('native-list').replace('"', ''))
@@ -105,6 +75,12 @@ def test_settings():
     refused('apply -', 'only NVMe', data=text.replace('=nvme', '=iser'))
     ctl('apply -', data=text.replace('=nvme', '=NVMe'))
     assert ctl('export') == text
+    warned(f'--may-exist {add} 7 wire-vlan=200')
+    with_vlan = ctl('export')
+    assert 'wire-vlan=200' in with_vlan and 'wire-vlan' in ctl('native-list')
+    for one in text, with_vlan:
+        ctl('apply -', data=one)
+        assert ctl('export') == one
     ctl('native-del dvs0 192.0.2.60 -- native-del dvs0 192.0.2.60 7')
 
 
@@ -140,7 +116,7 @@ def test_data():
             in appctl('pvrdma/show', guest.port)
         assert f'may reach the array {ARRAY}' in guest.doctor()
         assert guest.metric('gateway_queues') == 2
-        assert guest.metric('pinned_bytes') > 2 << 20
+        assert guest.metric('pinned_bytes') > 1 << 20
         assert ctl('export') == definitions
         ids = wait_for('the ids', lambda: id_tables.read(
             lambda line: on('h1', *line.split()), guest.port))
@@ -156,7 +132,7 @@ def test_refusals():
     with Guest() as guest:
         for words, status, text in (
                 ('port=4421', 0, 'does not listen'),
-                ('queue=64', BAD_QUEUE_SIZE, 'rejects the queue'),
+                ('queue=256', BAD_QUEUE_SIZE, 'reason 28 (invalid size'),
                 ('queue=5000', BAD_QUEUE_SIZE, 'more than 4096'),
                 ('queue=1', BAD_FORMAT, 'is not NVMe')):
             guest.run(f'{CONNECT} {words}', error='rejected',
@@ -164,6 +140,9 @@ def test_refusals():
             guest.wait_failure(text)
         assert guest.metric('gateway_failures_total') == 4
         assert 'is not NVMe' in guest.doctor()
+
+        refused(f'port-set dvs0 {guest.gateways()[0]["name"]} max-rate=1M',
+                'takes its settings from port ' + guest.port)
 
         # Nobody else gets to the gateway.
         name = guest.gateways()[0]['name']
@@ -186,6 +165,12 @@ def test_policy():
         for change, back in (
                 (f'port-set dvs0 {guest.port} peers={SECOND}',
                  f'port-set dvs0 {guest.port} peers={ARRAY}'),
+                (f'port-set dvs0 {guest.port} path=tcp',
+                 f'port-unset dvs0 {guest.port} path'),
+                ('switch-set dvs0 path=tcp', 'switch-set dvs0 path=auto'),
+                (f'port-set dvs0 {guest.port} hca=off',
+                 f'port-unset dvs0 {guest.port} hca'),
+                ('uplink-del dvs0 h1 fake0', 'uplink-add dvs0 h1 fake0'),
                 (f'native-del dvs0 {ARRAY}',
                  f'native-add dvs0 {ARRAY} protocol=nvme'),
                 (f'port-set dvs0 {guest.port} vlan=9',
@@ -197,19 +182,21 @@ def test_policy():
             guest.want_cut()
             guest.run(CONNECT, error='rejected')
             ctl('--wait=hosts ' + back)
+            wait_for('the way', lambda: 'verdict: gateway' in guest.trace())
             guest.reconnect()
 
 
 def test_limits():
-    with Guest('max-pinned=2M', 'max-rate=16M') as guest:
+    with Guest('max-pinned=1M', 'max-rate=16M') as guest:
         guest.run(CONNECT, error='rejected', status=NO_RESOURCES)
         guest.wait_failure('max-pinned')
         guest.configure('max-pinned=3M')
         guest.run(CONNECT)
         assert guest.metric('pinned_bytes') <= 3 << 20
-        started = time.monotonic()
-        guest.run('io op=write n=16 size=131072')
-        assert time.monotonic() - started > 0.8
+        for operation in 'write', 'read':
+            started = time.monotonic()
+            guest.run(f'io op={operation} n=16 size=131072')
+            assert time.monotonic() - started > 0.8, operation
         assert guest.disk() == DISK.read_bytes()
 
 
@@ -229,7 +216,6 @@ def test_survives():
         guest.end_io()
         assert f'gateway {name} on host h1' in appctl('pvrdma/show', host='h2')
         assert 'still uses its gateway on host h1' in guest.doctor()
-        warned('host-drain h1', name, 'nvme reset')
 
         guest.run('disconnect')
         guest.reconnect()

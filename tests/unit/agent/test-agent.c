@@ -13,11 +13,13 @@ int
 main(void)
 {
     CU_SuiteInfo suites[] = {
+        { "array-sources", NULL, NULL, NULL, NULL, array_sources_tests },
         { "attempt-window", NULL, NULL, NULL, NULL, attempt_window_tests },
         { "backlog", NULL, NULL, NULL, NULL, backlog_tests },
         { "claims", NULL, NULL, NULL, NULL, claims_tests },
         { "events", NULL, NULL, NULL, NULL, events_tests },
         { "far-share", NULL, NULL, NULL, NULL, far_share_tests },
+        { "handover", NULL, NULL, NULL, NULL, handover_tests },
         { "hca-state", NULL, NULL, NULL, NULL, hca_state_tests },
         { "hca-watch", NULL, NULL, NULL, NULL, hca_watch_tests },
         { "host-config", NULL, NULL, NULL, NULL, host_config_tests },

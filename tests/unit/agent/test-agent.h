@@ -9,11 +9,13 @@
 
 #include <CUnit/CUnit.h>
 
+extern CU_TestInfo array_sources_tests[];
 extern CU_TestInfo attempt_window_tests[];
 extern CU_TestInfo backlog_tests[];
 extern CU_TestInfo claims_tests[];
 extern CU_TestInfo events_tests[];
 extern CU_TestInfo far_share_tests[];
+extern CU_TestInfo handover_tests[];
 extern CU_TestInfo hca_state_tests[];
 extern CU_TestInfo hca_watch_tests[];
 extern CU_TestInfo host_config_tests[];

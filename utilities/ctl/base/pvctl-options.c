@@ -71,7 +71,7 @@ Switches:\n\
   port-unset SWITCH PORT KEY...\n\
   port-del SWITCH PORT        delete a port\n\
   port-list [SWITCH]          list ports, and the hosts that have them\n\
-  native-add SWITCH GID [VLAN] [DESCRIPTION] [protocol=nvme]\n\
+  native-add SWITCH GID [VLAN] [DESCRIPTION] [protocol=nvme [wire-vlan=N]]\n\
                               declare an RDMA device that is no port\n\
   native-del SWITCH GID [VLAN]\n\
                               delete it\n\
@@ -82,7 +82,8 @@ Hosts:\n\
                               put this host into the cluster at REMOTE\n\
   host-leave [--force]        take this host out of its cluster\n\
   host-list                   list hosts, alive and dead\n\
-  host-drain HOST             move ports away that others can take\n\
+  host-drain HOST             hand its ports and NVMe paths to others\n\
+  host-ok-to-stop HOST        fail if a VM or program depends on it\n\
   host-undrain HOST           let it have ports again\n\
   host-del HOST               delete all rows of a host that is gone\n\
   uplink-list [HOST]          list the HCAs that hosts give to switches\n\

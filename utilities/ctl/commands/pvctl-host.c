@@ -12,19 +12,12 @@
 #include <string.h>
 
 #include "common/roce-options.h"
-#include "ctl/base/warnings.h"
 #include "ctl/commands/leftovers.h"
 #include "ctl/db/hostnames.h"
 #include "ctl/db/liveness.h"
 #include "ctl/definitions/port-hosts.h"
 #include "table.h"
 #include "util.h"
-
-static void
-pre_host(struct ctl_context *ctx)
-{
-    pvctl_pre(ctx, &pvrec_table_host);
-}
 
 static void
 pre_host_list(struct ctl_context *ctx)
@@ -48,20 +41,6 @@ static void
 pre_uplink(struct ctl_context *ctx)
 {
     pvctl_pre(ctx, &pvrec_table_host, &pvrec_table_uplink);
-}
-
-/* Sets ctx->error if there is no host 'name'. */
-static const struct pvrec_host *
-get_host(struct ctl_context *ctx, const char *name)
-{
-    const struct pvrec_host *host = pvctl_host_find(
-        hostnames_resolve(ctx, name));
-
-    if (!host && !ctx->error) {
-        ctl_error(ctx, "no host %s; \"host-list\" shows what there is (a "
-                  "host's name is its external_ids:system-id)", name);
-    }
-    return host;
 }
 
 /* Counts the ports that 'host' holds, and those that it only claims. */
@@ -119,44 +98,6 @@ cmd_host_list(struct ctl_context *ctx)
     }
 }
 
-static void
-warn_of_gateways(struct ctl_context *ctx, const char *host)
-{
-    const struct pvrec_port_binding *b = NULL;
-
-    PVREC_PORT_BINDING_FOR_EACH (b, ctx->idl) {
-        const char *vm = smap_get(&b->options, "gateway-for");
-
-        if (vm && !strcmp(b->host, host)) {
-            warnings_add("host %s has %s, the NVMe gateway of port %s, which "
-                         "does not move with the VM; \"nvme reset\" in the "
-                         "moved guest frees it, else the guest reconnects "
-                         "when the host stops", host, b->port, vm);
-        }
-    }
-}
-
-static void
-cmd_host_drain(struct ctl_context *ctx)
-{
-    const struct pvrec_host *host = get_host(ctx, ctx->argv[1]);
-
-    if (host) {
-        pvrec_host_set_drain(host, true);
-        warn_of_gateways(ctx, host->name);
-    }
-}
-
-static void
-cmd_host_undrain(struct ctl_context *ctx)
-{
-    const struct pvrec_host *host = get_host(ctx, ctx->argv[1]);
-
-    if (host) {
-        pvrec_host_set_drain(host, false);
-    }
-}
-
 /* Deletes all rows that 'name' wrote, whatever they are. */
 static void
 delete_host_rows(struct ctl_context *ctx, const char *name)
@@ -207,7 +148,7 @@ cmd_host_del(struct ctl_context *ctx)
     if (!host && shash_find(&ctx->options, "--if-exists")) {
         return;
     }
-    if (!get_host(ctx, name)) {
+    if (!hostnames_get_host(ctx, name)) {
         return;
     }
     if (pvctl_host_alive(name) && !shash_find(&ctx->options, "--force")) {
@@ -260,7 +201,7 @@ cmd_uplink_list(struct ctl_context *ctx)
     };
     const struct pvrec_uplink *u;
     const struct pvrec_host *only
-        = ctx->argc > 1 ? get_host(ctx, ctx->argv[1]) : NULL;
+        = ctx->argc > 1 ? hostnames_get_host(ctx, ctx->argv[1]) : NULL;
 
     if (ctx->error) {
         return;
@@ -292,10 +233,6 @@ cmd_uplink_list(struct ctl_context *ctx)
 
 const struct ctl_command_syntax pvctl_host_commands[] = {
     { "host-list", 0, 0, "", pre_host_list, cmd_host_list, NULL, "", RO },
-    { "host-drain", 1, 1, "HOST", pre_host_list, cmd_host_drain, NULL, "",
-      RW },
-    { "host-undrain", 1, 1, "HOST", pre_host, cmd_host_undrain, NULL, "",
-      RW },
     { "host-del", 1, 1, "HOST", pre_host_del, cmd_host_del, NULL,
       "--if-exists,--force", RW },
     { "uplink-list", 0, 1, "[HOST]", pre_uplink, cmd_uplink_list, NULL, "",

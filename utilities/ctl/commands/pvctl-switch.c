@@ -13,6 +13,7 @@
 #include <string.h>
 
 #include "common/pod-name.h"
+#include "common/gateway-keys.h"
 #include "common/value.h"
 #include "ctl/base/warnings.h"
 #include "ctl/commands/define.h"
@@ -466,18 +467,51 @@ check_description(const char *description)
     }
 }
 
+/* Returns the value of 'word' if its key is "wire-vlan". */
+static const char *
+get_wire_vlan(const char *word)
+{
+    const char *equals = strchr(word, '=');
+    char *typed = xmemdup0(word, equals ? equals - word : 0);
+    char *key = settings_normalize_key(typed);
+    bool is_meant = value_is_near(key, GATEWAY_WIRE_VLAN)
+                    || !strcmp(key, GATEWAY_WIRE_VLAN);
+
+    free(key);
+    free(typed);
+    return is_meant ? equals + 1 : NULL;
+}
+
+static void
+set_wire_vlan(struct ctl_context *ctx,
+              const struct pvrec_native_endpoint *native, const char *word)
+{
+    struct smap ids;
+    int64_t vlan = 0;
+
+    smap_clone(&ids, &native->external_ids);
+    smap_remove(&ids, GATEWAY_WIRE_VLAN);
+    if (!value_is_word(word, "auto") && pvctl_parse_vlan(ctx, word, &vlan)) {
+        smap_add_format(&ids, GATEWAY_WIRE_VLAN, "%"PRId64, vlan);
+    }
+    pvrec_native_endpoint_set_external_ids(native, &ids);
+    smap_destroy(&ids);
+}
+
 /* Takes "[VLAN] [DESCRIPTION]", the words behind the GID.  "vlan=VLAN",
- * "description=TEXT" and "protocol=WORD" may stand in any order.  Returns
- * false, with ctx->error set, if the words are something else. */
+ * "description=TEXT", "protocol=WORD" and "wire-vlan=VLAN" may stand in any
+ * order.  Returns false, with ctx->error set, if the words are something else.
+ */
 static bool
 parse_native(struct ctl_context *ctx, int64_t *vlanp,
-             const char **descriptionp, const char **protocolp)
+             const char **descriptionp, const char **protocolp,
+             const char **wire_vlanp)
 {
     static const char prefix[] = "description=";
     bool has_vlan = false;
 
     *vlanp = 0;
-    *descriptionp = *protocolp = NULL;
+    *descriptionp = *protocolp = *wire_vlanp = NULL;
     for (int i = 3; i < ctx->argc && !ctx->error; i++) {
         const char *word = ctx->argv[i];
 
@@ -486,7 +520,12 @@ parse_native(struct ctl_context *ctx, int64_t *vlanp,
                 ctl_error(ctx, "%s: the protocol is given twice", word);
             }
             *protocolp = get_protocol(word);
-        } else if (means_vlan(word, i > (*protocolp ? 4 : 3))) {
+        } else if (get_wire_vlan(word)) {
+            if (*wire_vlanp) {
+                ctl_error(ctx, "%s: that setting is given twice", word);
+            }
+            *wire_vlanp = get_wire_vlan(word);
+        } else if (means_vlan(word, i > 3 + !!*protocolp + !!*wire_vlanp)) {
             if (has_vlan) {
                 ctl_error(ctx, "%s: the VLAN is given twice; a description "
                           "like it needs %s", word, prefix);
@@ -508,13 +547,13 @@ parse_native(struct ctl_context *ctx, int64_t *vlanp,
 static void
 cmd_native_add(struct ctl_context *ctx)
 {
-    const char *switch_ = ctx->argv[1], *description, *protocol;
+    const char *switch_ = ctx->argv[1], *description, *protocol, *wire_vlan;
     const struct pvrec_native_endpoint *native;
     int64_t vlan;
     char *gid;
 
     if (!pvctl_check_switch(ctx, switch_)
-        || !parse_native(ctx, &vlan, &description, &protocol)
+        || !parse_native(ctx, &vlan, &description, &protocol, &wire_vlan)
         || !(gid = clean_parse_gid(ctx, ctx->argv[2]))) {
         return;
     }
@@ -536,6 +575,9 @@ cmd_native_add(struct ctl_context *ctx)
     } else if (description
                && (!native->protocol || get_protocol_value(description))) {
         check_description(description);
+    }
+    if (wire_vlan && !ctx->error) {
+        set_wire_vlan(ctx, native, wire_vlan);
     }
     free(gid);
 }
@@ -566,7 +608,7 @@ static void
 cmd_native_list(struct ctl_context *ctx)
 {
     const char *headings[] = {
-        "switch", "vlan", "gid", "description", NULL, NULL
+        "switch", "vlan", "gid", "description", NULL, NULL, NULL
     };
     const char *switch_ = ctx->argc > 1 ? ctx->argv[1] : NULL;
     const struct pvrec_native_endpoint *native;
@@ -578,6 +620,9 @@ cmd_native_list(struct ctl_context *ctx)
     /* Scripts may take the rest of a line for the description. */
     PVREC_NATIVE_ENDPOINT_FOR_EACH (native, ctx->idl) {
         headings[4] = native->protocol ? "protocol" : headings[4];
+        if (smap_get(&native->external_ids, GATEWAY_WIRE_VLAN)) {
+            headings[5] = GATEWAY_WIRE_VLAN;
+        }
     }
     ctx->table = pvctl_table_create(headings);
     PVREC_NATIVE_ENDPOINT_FOR_EACH (native, ctx->idl) {
@@ -590,6 +635,10 @@ cmd_native_list(struct ctl_context *ctx)
             if (headings[4]) {
                 pvctl_cell_string(ctx->table,
                                   native->protocol ? native->protocol : "");
+            }
+            if (headings[4] && headings[5]) {
+                pvctl_cell_string(ctx->table, smap_get_def(
+                    &native->external_ids, GATEWAY_WIRE_VLAN, ""));
             }
         }
     }
@@ -608,7 +657,7 @@ const struct ctl_command_syntax pvctl_switch_commands[] = {
       "--if-exists,--force", RW },
     { "port-list", 0, 1, "[SWITCH]", pre_switch, cmd_port_list, NULL, "",
       RO },
-    { "native-add", 2, 5, "SWITCH GID [VLAN] [DESCRIPTION] [PROTOCOL]",
+    { "native-add", 2, 6, "SWITCH GID [VLAN] [DESCRIPTION] [SETTING]...",
       pre_native, cmd_native_add, NULL, "--may-exist", RW },
     { "native-del", 2, 3, "SWITCH GID [VLAN]", pre_native, cmd_native_del,
       NULL, "--if-exists", RW },

@@ -109,3 +109,17 @@ hostnames_resolve(struct ctl_context *ctx, const char *name)
     }
     return found ? announce(found) : name;
 }
+
+/* Returns the host that 'name' names, or NULL with ctx->error set. */
+const struct pvrec_host *
+hostnames_get_host(struct ctl_context *ctx, const char *name)
+{
+    const struct pvrec_host *host = pvctl_host_find(
+        hostnames_resolve(ctx, name));
+
+    if (!host && !ctx->error) {
+        ctl_error(ctx, "no host %s; \"host-list\" shows what there is (a "
+                  "host's name is its external_ids:system-id)", name);
+    }
+    return host;
+}

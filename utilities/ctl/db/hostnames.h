@@ -13,10 +13,13 @@
  * hostname displaces an id, even that of a host which has yet to join. */
 
 struct ctl_context;
+struct pvrec_host;
 struct ovsdb_idl;
 
 void hostnames_pre(struct ovsdb_idl *);
 void hostnames_read(const struct ovsdb_idl *);
+const struct pvrec_host *hostnames_get_host(struct ctl_context *,
+                                            const char *name);
 const char *hostnames_resolve(struct ctl_context *, const char *name);
 
 #endif /* ctl/db/hostnames.h */

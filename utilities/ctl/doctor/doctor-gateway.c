@@ -15,10 +15,36 @@
 
 #define RDMA_CM_DEVICE "/dev/infiniband/rdma_cm"
 
+/* 'way' is NULL for an agent of release 0.7.0. */
+static void
+check_way(struct doctor *doctor, const char *name, const char *array,
+          const struct json *way)
+{
+    if (!way) {
+        doctor_report(doctor, DOCTOR_OK, "gateway", NULL,
+                      "%s may reach the array %s", name, array);
+    } else if (probe_get(way, "routed", JSON_TRUE)) {
+        doctor_report(doctor, DOCTOR_OK, "gateway", NULL,
+                      "%s may reach the array %s, by uplink %s from %s", name,
+                      array, probe_get_string(way, "uplink"),
+                      probe_get_string(way, "source"));
+    } else {
+        doctor_report(doctor, DOCTOR_WARN, "gateway", "add a route by an "
+                      "uplink that is up (ip route add)", "%s may reach the "
+                      "array %s only as a neighbour of %s on uplink %s, "
+                      "because no route to it leaves by an uplink", name,
+                      array, probe_get_string(way, "source"),
+                      probe_get_string(way, "uplink"));
+    }
+}
+
 static void
 check_arrays(struct doctor *doctor, const char *name,
              const struct shash *arrays)
 {
+    const struct json *ways = probe_get(
+        probe_get(doctor->health, "array_sources", JSON_OBJECT), name,
+        JSON_OBJECT);
     const struct shash_node **nodes = shash_sort(arrays);
 
     for (size_t i = 0; i < shash_count(arrays); i++) {
@@ -29,8 +55,8 @@ check_arrays(struct doctor *doctor, const char *name,
                           "%s cannot reach the array %s: %s", name,
                           nodes[i]->name, json_string(lack));
         } else {
-            doctor_report(doctor, DOCTOR_OK, "gateway", NULL,
-                          "%s may reach the array %s", name, nodes[i]->name);
+            check_way(doctor, name, nodes[i]->name,
+                      probe_get(ways, nodes[i]->name, JSON_OBJECT));
         }
     }
     if (access(RDMA_CM_DEVICE, F_OK)) {
@@ -56,10 +82,16 @@ doctor_check_gateways(struct doctor *doctor, const char *name,
     if (has_arrays) {
         check_arrays(doctor, name, json_object(arrays));
     }
+    if (probe_get_string(port, "handover")[0]) {
+        doctor_report(doctor, DOCTOR_WARN, "gateway", NULL,
+                      "%s is handing its NVMe paths over: %s", name,
+                      probe_get_string(port, "handover"));
+    }
     for (size_t i = 0; (g = probe_get_element(gateways, i)); i++) {
         if (probe_get_string(g, "host")[0]) {
             doctor_report(doctor, DOCTOR_WARN, "gateway",
-                          "\"nvme reset\" in the guest takes this host's",
+                          "\"pvrdma-ctl host-drain\" of that host hands the "
+                          "paths over",
                           "%s still uses its gateway on host %s", name,
                           probe_get_string(g, "host"));
         } else if (probe_get_string(g, "failure")[0]) {

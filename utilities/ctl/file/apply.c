@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/gateway-keys.h"
 #include "common/roce-options.h"
 #include "common/uplink-options.h"
 #include "common/value.h"
@@ -53,6 +54,8 @@ add_part(struct parts *parts, struct ctl_context *ctx,
 
     if (id) {
         smap_add(&parts->external_ids, id, value);
+    } else if (kind == STATEMENT_NATIVE && !strcmp(key, GATEWAY_WIRE_VLAN)) {
+        smap_add(&parts->external_ids, key, value);
     } else if (option && kind == STATEMENT_SWITCH) {
         smap_add(&parts->options, option, value);
     } else if (!strcmp(key, "description")
@@ -143,8 +146,8 @@ write_native(struct ctl_context *ctx, const struct statement *s,
 
     if (smap_count(&s->settings) - smap_count(&parts->external_ids)
         > 1U + !!description + !!protocol) {
-        ctl_error(ctx, "the settings of a native endpoint are vlan, protocol "
-                  "and description");
+        ctl_error(ctx, "the settings of a native endpoint are vlan, protocol, "
+                  GATEWAY_WIRE_VLAN " and description");
         return NULL;
     }
 

@@ -54,6 +54,7 @@ void hosts_check(struct change *);
 void dhcp_check(struct change *);
 void older_agents_check(struct change *);
 void access_check(struct change *);
+void gateways_check(struct change *);
 void traffic_check(struct change *);
 
 /* Names a "struct port_state" in a format. */

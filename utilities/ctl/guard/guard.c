@@ -223,6 +223,7 @@ check_change(struct change *c, struct svec *ended)
     dhcp_check(c);
     older_agents_check(c);
     access_check(c);
+    gateways_check(c);
     traffic_check(c);
     change_take_findings(c, FINDING_WIDENS, &warnings.sentences);
     change_take_findings(c, FINDING_ENDS, ended);

@@ -13,6 +13,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/gateway-keys.h"
 #include "common/host-features.h"
 #include "common/port-options.h"
 #include "common/roce-options.h"
@@ -114,6 +115,20 @@ check_natives(const struct change *c, bool is_new, struct sset *unknown)
 }
 
 static void
+check_wire_vlans(const struct change *c, bool is_new, struct sset *unknown)
+{
+    const struct smap_node *node;
+
+    SMAP_FOR_EACH (node, &c->new->arrays) {
+        if (node->value[0]
+            && (is_new || !nullable_string_is_equal(
+                    node->value, smap_get(&c->old->arrays, node->key)))) {
+            sset_add(unknown, GATEWAY_WIRE_VLAN);
+        }
+    }
+}
+
+static void
 check_host(struct change *c, const struct pvrec_host *host)
 {
     bool is_new = !sset_contains(&c->old->hosts, host->name);
@@ -127,6 +142,9 @@ check_host(struct change *c, const struct pvrec_host *host)
     }
     if (lacks(host, HOST_FEATURE_GATEWAY)) {
         check_natives(c, is_new, &unknown);
+    }
+    if (lacks(host, HOST_FEATURE_HANDOVER)) {
+        check_wire_vlans(c, is_new, &unknown);
     }
     if (lacks(host, HOST_FEATURE_TRANSPORT)) {
         check_uplinks(c, host, is_new, &unknown);

@@ -12,6 +12,7 @@
 #include "agent/cluster/claims.h"
 #include "agent/report/live-paths.h"
 #include "common/definition.h"
+#include "common/gateway-keys.h"
 #include "common/peer-list.h"
 #include "common/roce-options.h"
 #include "common/setting.h"
@@ -40,7 +41,8 @@ snapshot_get_switch(struct snapshot *snapshot, const char *name)
         sset_init(&sw->uplink_hosts);
         smap_init(&sw->roce_mtus);
         shash_init(&sw->natives);
-        sset_init(&sw->arrays);
+        smap_init(&sw->arrays);
+        shash_init(&sw->uplinks);
         shash_init(&sw->groups);
         shash_init(&sw->ports);
         shash_add(&snapshot->switches, name, sw);
@@ -197,7 +199,10 @@ read_holder(struct port_state *state, const struct pvrec_port_binding *b,
     state->realised = smap_get(&b->options, "defined");
     state->native_ids = !strcmp(b->ids, "native");
     state->has_tap = smap_get(&b->options, ROCE_TYPE);
-    state->is_gateway = smap_get(&b->options, "gateway-for");
+    state->gateway_for = nullable_xstrdup(smap_get(&b->options,
+                                                   GATEWAY_KEY_FOR));
+    state->gateway_uplink = nullable_xstrdup(smap_get(&b->options,
+                                                      GATEWAY_KEY_UPLINK));
     state->bound_vlan = (int) b->vlan;
     state->in_use = b->up && sset_contains(in_use, key);
     free(key);
@@ -272,6 +277,12 @@ read_reports(struct snapshot *snapshot, const struct ovsdb_idl *idl)
         if (port && !smap_get(&b->options, "defined")) {
             port->by_hand = true;
         }
+
+        struct port_state *vm = port && port->gateway_for && port->in_use
+            ? find_port(snapshot, b->switch_, port->gateway_for) : NULL;
+        if (vm) {
+            vm->has_gateway = true;
+        }
     }
     PVREC_PORT_GID_FOR_EACH (g, idl) {
         struct port_state *port = find_port(snapshot, g->switch_, g->port);
@@ -328,6 +339,12 @@ read_switches(struct snapshot *snapshot, const struct ovsdb_idl *idl)
             smap_replace(&sw->roce_mtus, uplink->host,
                          smap_get_def(&uplink->options, "mtu", ""));
         } else {
+            struct smap *options = xmalloc(sizeof *options);
+
+            smap_clone(options, &uplink->options);
+            shash_add_nocopy(&sw->uplinks,
+                             xasprintf("%s/%s", uplink->host, uplink->name),
+                             options);
             sset_add(&sw->uplink_hosts, uplink->host);
         }
     }
@@ -337,9 +354,11 @@ read_switches(struct snapshot *snapshot, const struct ovsdb_idl *idl)
             snapshot_address((int) native->vlan, native->gid),
             xmemdup(&native->header_.uuid, sizeof(struct uuid)));
         if (native->protocol) {
-            sset_add_and_free(
+            smap_add_nocopy(
                 &get_defining_switch(snapshot, native->switch_)->arrays,
-                snapshot_address((int) native->vlan, native->gid));
+                snapshot_address((int) native->vlan, native->gid),
+                xstrdup(smap_get_def(&native->external_ids, GATEWAY_WIRE_VLAN,
+                                     "")));
         }
     }
     PVREC_PORT_GROUP_FOR_EACH (group, idl) {
@@ -382,11 +401,14 @@ snapshot_uninit(struct snapshot *snapshot)
         smap_destroy(&state->options);
         free(state->path);
         free(state->holder);
+        free(state->gateway_for);
+        free(state->gateway_uplink);
         sset_destroy(&state->bound_gids);
         smap_destroy(&state->partners);
     }
     SHASH_FOR_EACH (node, &snapshot->switches) {
         struct switch_state *sw = node->data;
+        const struct shash_node *uplink;
 
         free(sw->name);
         free(sw->path);
@@ -394,7 +416,11 @@ snapshot_uninit(struct snapshot *snapshot)
         sset_destroy(&sw->uplink_hosts);
         smap_destroy(&sw->roce_mtus);
         shash_destroy_free_data(&sw->natives);
-        sset_destroy(&sw->arrays);
+        smap_destroy(&sw->arrays);
+        SHASH_FOR_EACH (uplink, &sw->uplinks) {
+            smap_destroy(uplink->data);
+        }
+        shash_destroy_free_data(&sw->uplinks);
         shash_destroy(&sw->groups);
         shash_destroy(&sw->ports);
     }

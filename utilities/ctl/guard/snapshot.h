@@ -54,7 +54,9 @@ struct port_state {
     bool realised;              /* Did 'holder' create it from a definition? */
     bool native_ids;            /* Is it in native mode there? */
     bool has_tap;               /* Can its VM take path roce there? */
-    bool is_gateway;            /* Is it the port of an NVMe gateway? */
+    char *gateway_for;          /* The port whose NVMe gateway it is, if any. */
+    char *gateway_uplink;       /* That gateway's; NULL if it may use all. */
+    bool has_gateway;           /* Is a gateway of it in use, on any host? */
     int bound_vlan;             /* Its VLAN there. */
     struct sset bound_gids;     /* Its GIDs there. */
     bool in_use;                /* Has it a program or a VM? */
@@ -71,7 +73,10 @@ struct switch_state {
     struct sset uplink_hosts;   /* The hosts with a defined hca uplink. */
     struct smap roce_mtus;      /* By host: of its defined roce uplink. */
     struct shash natives;       /* Rows' UUIDs, by snapshot_address(). */
-    struct sset arrays;         /* The keys of those with protocol=nvme. */
+    struct smap arrays;         /* The wire-vlan, or "", of those with
+                                 * protocol=nvme. */
+    struct shash uplinks;       /* The options of each defined hca uplink, as
+                                 * a "struct smap", by "HOST/NAME". */
     struct shash groups;        /* "struct port_state"s by name. */
     struct shash ports;         /* The same. */
 };

@@ -201,7 +201,7 @@ check_partners(struct change *c, const struct end *old, const struct end *new)
     SMAP_FOR_EACH (node, &old->bound->partners) {
         const struct port_state *port = shash_find_data(&c->old->ports,
                                                         node->key);
-        if (!port || !port->in_use || port->is_gateway) {
+        if (!port || !port->in_use || port->gateway_for) {
             continue;
         }
         n++;
@@ -245,19 +245,15 @@ loses_tap(const struct end *end)
                && has_option(end->defined, "trust", "none"));
 }
 
+/* Does the port of 'end' no longer get an NVMe gateway? */
 static bool
-uses_gateway(const struct change *c, const struct port_state *port)
+loses_gateway(const struct end *end)
 {
-    const struct smap_node *node;
+    const char *pin = get_pin(end);
 
-    SMAP_FOR_EACH (node, &port->partners) {
-        const struct port_state *peer = shash_find_data(&c->old->ports,
-                                                        node->key);
-        if (peer && peer->is_gateway) {
-            return true;
-        }
-    }
-    return false;
+    return (pin && !value_is_word(pin, "hca"))
+           || (changes_option(end->bound, end->defined, "hca")
+               && has_option(end->defined, "hca", "off"));
 }
 
 /* Does the native endpoint 'key' go, or change from the way that 'port' may
@@ -266,11 +262,11 @@ static bool
 loses_native(const struct change *c, const struct port_state *port,
              const char *key)
 {
-    bool was_array = sset_contains(&c->old->arrays, key);
-    bool is_array = sset_contains(&c->new->arrays, key);
+    const char *was_array = smap_get(&c->old->arrays, key);
+    const char *is_array = smap_get(&c->new->arrays, key);
 
-    if (was_array && uses_gateway(c, port)) {
-        return !is_array;
+    if (was_array && port->has_gateway) {
+        return !is_array || strcmp(is_array, was_array) != 0;
     }
     return !shash_find(&c->new->natives, key)
            ? port->native_ids || port->has_tap
@@ -284,8 +280,8 @@ loses_natives(const struct change *c, const struct end *new)
     char *on_vlan = snapshot_address(new->bound->bound_vlan, "");
     const struct shash_node *node;
     bool loses = ((new->bound->has_tap && loses_tap(new))
-                  || ((new->bound->native_ids || uses_gateway(c, new->bound))
-                      && loses_hca(new))
+                  || (new->bound->native_ids && loses_hca(new))
+                  || (new->bound->has_gateway && loses_gateway(new))
                   || changes_option(new->bound, new->defined, "ids"));
 
     SHASH_FOR_EACH (node, &c->old->natives) {
@@ -301,8 +297,7 @@ check_reach(struct change *c, const struct port_state *port)
 {
     const struct end old = { port, port, c->old };
     const struct end new = { port, get_new(c, port), c->new };
-    bool has_natives = port->native_ids || port->has_tap
-                       || uses_gateway(c, port);
+    bool has_natives = port->native_ids || port->has_tap || port->has_gateway;
     bool knows_all = (check_partners(c, &old, &new) && !has_natives
                       && !c->before->partners_missing);
 
@@ -338,7 +333,7 @@ traffic_check(struct change *c)
         const struct port_state *new = get_new(c, old);
 
         check_mobility(c, old, new);
-        if (old->in_use && !old->is_gateway && !check_place(c, old, new)
+        if (old->in_use && !old->gateway_for && !check_place(c, old, new)
             && !check_addresses(c, old, new)) {
             check_reach(c, old);
         }

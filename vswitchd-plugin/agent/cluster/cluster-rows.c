@@ -19,6 +19,7 @@
 #include "agent/port/port.h"
 #include "agent/uplink/roce-uplinks.h"
 #include "agent/uplink/uplinks.h"
+#include "common/gateway-keys.h"
 #include "common/host-features.h"
 #include "openvswitch/shash.h"
 #include "ovsdb-idl.h"
@@ -236,6 +237,7 @@ sync_host(const struct rows *rows, const struct host_config *hc,
     smap_add(&features, "turns", "true");
     smap_add(&features, HOST_FEATURE_TRANSPORT, "true");
     smap_add(&features, HOST_FEATURE_GATEWAY, "true");
+    smap_add(&features, HOST_FEATURE_HANDOVER, "true");
     witness_add_features(&features);
     realise_add_features(&features);
     roce_uplinks_add_features(&features);
@@ -333,6 +335,7 @@ static void
 fill_options(const struct port *port, struct smap *options)
 {
     const struct policy *policy = &port->policy;
+    const struct smap_node *node;
 
     if (policy->pin) {
         smap_add(options, "pin", port_path_name(policy->pin));
@@ -349,7 +352,13 @@ fill_options(const struct port *port, struct smap *options)
                         policy->pod.name);
     }
     if (port->gateway_for) {
-        smap_add(options, "gateway-for", port->gateway_for);
+        smap_add(options, GATEWAY_KEY_FOR, port->gateway_for);
+    }
+    if (port->path.for_vm && port->options.hca_off) {
+        smap_add(options, GATEWAY_KEY_OFF, "true");
+    }
+    SMAP_FOR_EACH (node, &port->gateway_keys) {
+        smap_add(options, node->key, node->value);
     }
     if (policy->is_protected) {
         smap_add(options, "protected", "true");

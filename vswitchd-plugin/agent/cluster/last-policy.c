@@ -381,6 +381,14 @@ last_policy_is_stale(void)
     return stale && cluster_is_complete();
 }
 
+/* Is a rule of an earlier database still in force? */
+bool
+last_policy_inherits(void)
+{
+    return !shash_is_empty(get_rules("inherited"))
+           || !shash_is_empty(get_rules("inherited-hosts"));
+}
+
 /* Returns why ports of 'bridge' make no new connection, or NULL. */
 const char *
 last_policy_get_hold(const char *bridge)

@@ -50,6 +50,7 @@ void last_policy_wait(void);
 
 void last_policy_update(struct ovsdb_idl *);
 bool last_policy_is_stale(void);
+bool last_policy_inherits(void);
 bool last_policy_restore(const struct json *);
 
 const char *last_policy_get_hold(const char *bridge);

@@ -11,6 +11,7 @@
 #include "agent/cluster/cluster-rows.h"
 #include "agent/cluster/remote-uplinks.h"
 #include "agent/config/host-config.h"
+#include "common/gateway-keys.h"
 #include "common/host-digest.h"
 #include "common/host-names.h"
 #include "hash.h"
@@ -21,6 +22,7 @@
 static struct hmap hosts = HMAP_INITIALIZER(&hosts);
 static char *encap_clash;       /* Who else has our address, or NULL. */
 static uint32_t digest;         /* See common/host-digest.h. */
+static enum host_drain own_drain;
 
 struct remote_host *
 remote_host_lookup(const char *name)
@@ -127,5 +129,16 @@ remote_hosts_read(struct ovsdb_idl *idl, const char *own_name,
               : "it has no external_ids:pvrdma-encap-ip";
         hmap_insert(&hosts, &host->node, hash_string(host->name, 0));
     }
-    return own && own->drain;
+    own_drain = !own || !own->drain ? HOST_DRAIN_NO
+                : smap_get_bool(&own->external_ids, GATEWAY_DRAIN_ENDS_TRAFFIC,
+                                false)
+                ? HOST_DRAIN_ENDS_TRAFFIC : HOST_DRAIN_KEEPS_TRAFFIC;
+    return own_drain != HOST_DRAIN_NO;
+}
+
+/* As the database last had it. */
+enum host_drain
+remote_hosts_get_own_drain(void)
+{
+    return own_drain;
 }

@@ -36,10 +36,17 @@ struct remote_host {
     struct path_host path;      /* ...for this, of the same name. */
 };
 
+enum host_drain {
+    HOST_DRAIN_NO,
+    HOST_DRAIN_KEEPS_TRAFFIC,
+    HOST_DRAIN_ENDS_TRAFFIC,    /* The operator has given --end-traffic. */
+};
+
 bool remote_hosts_read(struct ovsdb_idl *, const char *own_name,
                        const char *instance);
 void remote_hosts_clear(void);
 
+enum host_drain remote_hosts_get_own_drain(void);
 uint32_t remote_hosts_get_digest(void);
 const char *remote_hosts_get_clash(void);
 struct remote_host *remote_host_lookup(const char *name);

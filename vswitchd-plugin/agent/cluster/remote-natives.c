@@ -6,11 +6,14 @@
 #include "agent/cluster/remote-natives.h"
 
 #include <arpa/inet.h>
+#include <limits.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "agent/path/path.h"
+#include "common/gateway-keys.h"
 #include "ovsdb/pvrdma-idl.h"
+#include "packets.h"
 #include "util.h"
 
 static struct path_native *natives;
@@ -48,6 +51,11 @@ remote_natives_read(struct ovsdb_idl *idl)
         native->bridge = xstrdup(row->switch_);
         native->is_nvme = nullable_string_is_equal(row->protocol, "nvme");
         native->vlan = row->vlan;
+
+        unsigned int wire_vlan = smap_get_uint(&row->external_ids,
+                                               GATEWAY_WIRE_VLAN, UINT_MAX);
+        native->has_wire_vlan = wire_vlan <= VLAN_VID_MASK;
+        native->wire_vlan = native->has_wire_vlan ? wire_vlan : 0;
         native->description = xstrdup(row->description);
         memcpy(native->gid, gid, sizeof native->gid);
     }

@@ -20,6 +20,7 @@
 #include "agent/cluster/remote-uplinks.h"
 #include "agent/cluster/reported-hosts.h"
 #include "agent/config/policy.h"
+#include "common/gateway-keys.h"
 #include "hash.h"
 #include "openvswitch/shash.h"
 #include "ovsdb/pvrdma-idl.h"
@@ -138,6 +139,7 @@ remote_port_destroy(struct remote_port *port)
     free(port->pinned_by);
     free(port->pod_namespace);
     free(port->gateway_for);
+    smap_destroy(&port->gateway_keys);
     sset_destroy(&port->allowed_peers);
     free(port->gids);
     free(port);
@@ -398,6 +400,20 @@ decide_contest(struct contest *c, const char *key,
     free(claims);
 }
 
+static void
+read_gateway_keys(const struct smap *options, struct smap *keys)
+{
+    const struct smap_node *node;
+
+    smap_init(keys);
+    SMAP_FOR_EACH (node, options) {
+        if (!strncmp(node->key, GATEWAY_KEY_PREFIX,
+                     strlen(GATEWAY_KEY_PREFIX))) {
+            smap_add(keys, node->key, node->value);
+        }
+    }
+}
+
 /* Adds the port that a remote host holds by 'binding'. */
 static void
 add_port(const struct pvrec_port_binding *binding,
@@ -421,7 +437,9 @@ add_port(const struct pvrec_port_binding *binding,
     sset_from_delimited_string(&port->allowed_peers, peers ? peers : "",
                                ",");
     port->pod_namespace = pod ? xmemdup0(pod, strcspn(pod, "/")) : NULL;
-    port->gateway_for = nullable_xstrdup(smap_get(options, "gateway-for"));
+    port->gateway_for = nullable_xstrdup(smap_get(options, GATEWAY_KEY_FOR));
+    read_gateway_keys(options, &port->gateway_keys);
+    port->max_rate = smap_get_ullong(options, "max-rate", 0);
     port->namespace_id = lp ? lp->namespace_id : 0;
     port->roce_mtu = smap_get_uint(options, "roce", 0);
     port->has_mac = eth_addr_from_string(binding->mac, &port->mac);
@@ -443,6 +461,7 @@ add_port(const struct pvrec_port_binding *binding,
         .group = lp ? lp->group : NULL,
         .pod_namespace = port->pod_namespace,
         .gateway_for = port->gateway_for,
+        .hca_off = smap_get(options, GATEWAY_KEY_OFF),
         .defined = smap_get(options, "defined"),
         .is_protected = smap_get_bool(options, "protected", false),
     };
@@ -693,4 +712,11 @@ remote_ports_add_to_view(struct path_view *view)
     remote_natives_add_to_view(view);
     view->is_stale = outage_is_reported;
     view->is_partial = grace_period_is_open;
+}
+
+/* Contains "struct remote_port"s. */
+const struct hmap *
+remote_ports_get_all(void)
+{
+    return &ports;
 }

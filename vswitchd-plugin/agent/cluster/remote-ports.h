@@ -25,6 +25,7 @@
 #include "agent/path/path.h"
 #include "openvswitch/hmap.h"
 #include "openvswitch/types.h"
+#include "smap.h"
 #include "sset.h"
 
 struct ovsdb_idl;
@@ -38,6 +39,8 @@ struct remote_port {
     char *pinned_by;
     char *pod_namespace;        /* NULL if it is no pod's port. */
     char *gateway_for;
+    struct smap gateway_keys;   /* Its options of common/gateway-keys.h. */
+    uint64_t max_rate;          /* Bits a second; 0: no limit. */
     uint64_t namespace_id;
     bool has_mac;               /* Did its host write a valid 'mac'? */
     struct eth_addr mac;
@@ -55,6 +58,7 @@ void remote_ports_add_to_view(struct path_view *);
 const struct remote_port *remote_port_lookup(const char *bridge,
                                              const char *name);
 const struct remote_port *remote_port_from_path(const struct path_port *);
+const struct hmap *remote_ports_get_all(void);
 const struct sset *remote_ports_get_contenders(void);
 bool remote_ports_has_rivals(void);
 bool remote_ports_is_rival(const char *host);

@@ -16,6 +16,7 @@
 #include "agent/cm/cm-native.h"
 #include "agent/cm/cm-private.h"
 #include "agent/gateway/gateways.h"
+#include "agent/gateway/handover.h"
 #include "agent/path/path.h"
 #include "agent/peer/far-forms.h"
 #include "agent/peer/far-json.h"
@@ -496,7 +497,7 @@ redirect(struct cm_end *end, const struct port_msg_cm *msg, const char **hostp)
         return EOPNOTSUPP;
     }
 
-    const uint8_t *gid = gateways_ask(end->session->port);
+    const uint8_t *gid = gateways_ask(end->session->port, msg->peer_gid);
     if (!gid) {
         *hostp = GATEWAY_HOST;
         return EAGAIN;
@@ -820,6 +821,7 @@ cm_run(void)
     if (gateways_run()) {
         retry(GATEWAY_HOST);
     }
+    handover_run();
     if (time_msec() >= due) {
         retry(NULL);
         due = LLONG_MAX;
@@ -834,6 +836,7 @@ cm_wait(void)
 {
     cm_native_wait();
     gateways_wait();
+    handover_wait();
     if (due != LLONG_MAX) {
         poll_timer_wait_until(due);
     }

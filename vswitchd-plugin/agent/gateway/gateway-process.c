@@ -86,6 +86,20 @@ handle_end(struct gateway_process *p)
     disconnect(p);
 }
 
+/* Gives the links the present layout. */
+static void
+copy_status(struct gateway_status *to, const struct gateway_status *packet)
+{
+    size_t size = gateway_link_size(packet->version);
+
+    memcpy(to, packet, offsetof(struct gateway_status, links));
+    for (uint32_t i = 0; i < packet->n_links; i++) {
+        to->links[i] = (struct gateway_link) { .is_live = 0 };
+        memcpy(&to->links[i], (const uint8_t *) packet->links + i * size,
+               size);
+    }
+}
+
 static void
 handle_status(struct gateway_process *p, const struct gateway_status *status)
 {
@@ -96,7 +110,7 @@ handle_status(struct gateway_process *p, const struct gateway_status *status)
         note_failure(p, n_new,
                      xmemdup0(status->failure, sizeof status->failure));
     }
-    memcpy(p->status, status, gateway_status_size(status));
+    copy_status(p->status, status);
     p->has_reported = true;
     if (n_new && !status->listens) {
         disconnect(p);
@@ -124,7 +138,8 @@ socket_ready(struct event_source *source, uint32_t events)
     }
 
     ssize_t size = recv(source->fd, &status, sizeof status, 0);
-    if (status.version == GATEWAY_MSG_VERSION
+    if (gateway_msg_is_known(status.version)
+        && status.n_links <= GATEWAY_MAX_LINKS
         && size == (int64_t) gateway_status_size(&status)) {
         handle_status(p, &status);
     } else if (size >= 0 || (errno != EAGAIN && errno != EINTR)) {

@@ -4,7 +4,7 @@
 #ifndef AGENT_GATEWAY_GATEWAY_ROUTES_H
 #define AGENT_GATEWAY_GATEWAY_ROUTES_H 1
 
-/* The arrays that a VM may reach through its gateway on this host.
+/* The arrays that a VM may reach through one of its gateways on this host.
  *
  * Place: gateways.c.  The path decision admits each array. */
 
@@ -12,6 +12,7 @@ struct gateway_config;
 struct path_port;
 
 void gateway_routes_fill(struct gateway_config *, const struct path_port *vm,
-                         const struct path_port *gateway);
+                         const struct path_port *gateway, const char *uplink,
+                         const char *ended);
 
 #endif /* agent/gateway/gateway-routes.h */

@@ -5,39 +5,42 @@
 
 #include "agent/gateway/gateways.h"
 
-#include <errno.h>
-#include <glob.h>
 #include <limits.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "agent/cluster/cluster.h"
+#include "agent/cluster/grace-period.h"
+#include "agent/cluster/last-policy.h"
+#include "agent/cluster/remote-hosts.h"
 #include "agent/cluster/remote-ports.h"
+#include "agent/gateway/gateway-files.h"
 #include "agent/gateway/gateway-routes.h"
-#include "agent/peer/far-json.h"
+#include "agent/path/array-sources.h"
 #include "agent/port/registry.h"
 #include "agent/port/session.h"
-#include "dirs.h"
+#include "common/gateway-keys.h"
 #include "hash.h"
+#include "openvswitch/dynamic-string.h"
 #include "openvswitch/poll-loop.h"
-#include "openvswitch/vlog.h"
 #include "timeval.h"
 #include "util.h"
 
-VLOG_DEFINE_THIS_MODULE(pvrdma_gateways);
-
-#define FILE_VERSION 1
-#define MAX_VLAN 4095
 #define RESTART_MS 1000         /* Between two starts of a process. */
 
-/* A gateway without links waits so long for its VM to reconnect.  If the VM is
- * elsewhere, it waits only for its last messages to get there. */
+/* A gateway without links waits so long for its VM to reconnect.  If it gets
+ * no new request, it waits only for its last messages to get to the VM. */
 #define IDLE_MS 60000
 #define DESERTED_MS 3000
 
+static const char *const retirement_names[] = {
+    [RETIRE_SAFELY] = "safely", [RETIRE_FORCED] = "forced",
+};
+
 static struct hmap gateways = HMAP_INITIALIZER(&gateways);
 static long long int due = LLONG_MAX;   /* Of gateways_run(). */
-static uint64_t seqno;                  /* The registry's, at the last run. */
+static uint64_t registry_seqno;         /* At the last run. */
+static uint64_t n_runs;
 
 static void
 run_soon(void)
@@ -45,183 +48,309 @@ run_soon(void)
     due = 0;
 }
 
-static struct gateway *
-create(const char *name, const char *vm, const char *bridge, uint16_t vlan,
-       bool is_relayed)
-{
-    struct gateway *g = xmalloc(sizeof *g);
+/* Look-ups. */
 
-    *g = (struct gateway) {
-        .name = xstrdup(name), .vm = xstrdup(vm), .bridge = xstrdup(bridge),
-        .vlan = vlan, .is_relayed = is_relayed, .idle_since = time_msec(),
+/* Contains "struct gateway"s. */
+const struct hmap *
+gateways_get_all(void)
+{
+    return &gateways;
+}
+
+static bool
+are_siblings(const struct gateway *a, const struct gateway *b)
+{
+    return !strcmp(a->vm, b->vm) && !strcmp(a->bridge, b->bridge)
+           && a->vlan == b->vlan;
+}
+
+#define SIBLING_FOR_EACH(SIBLING, G)                                        \
+    HMAP_FOR_EACH_WITH_HASH (SIBLING, node, hash_string((G)->vm, 0),        \
+                             &gateways)                                     \
+        if (are_siblings(SIBLING, G))
+
+/* Returns the gateway of 'vm' on this host that follows 'last', the first one
+ * if that is NULL, or NULL. */
+const struct gateway *
+gateways_next(const struct port *vm, const struct gateway *last)
+{
+    const struct gateway key = { .vm = vm->name, .bridge = vm->bridge,
+                                 .vlan = vm->vlan };
+    const struct gateway *g = NULL;
+
+    SIBLING_FOR_EACH (g, &key) {
+        if (!last) {
+            return g;
+        }
+        last = g == last ? NULL : last;
+    }
+    return NULL;
+}
+
+/* Returns the port of the VM of 'g', if this host has it. */
+struct port *
+gateways_find_vm(const struct gateway *g)
+{
+    struct port *vm = registry_lookup(g->vm);
+
+    return vm && !strcmp(vm->bridge, g->bridge) && vm->vlan == g->vlan ? vm
+                                                                       : NULL;
+}
+
+/* Returns the gateway whose own port is 'port', or NULL. */
+const struct gateway *
+gateways_find_owner(const struct port *port)
+{
+    const struct gateway *g = NULL;
+
+    if (port->gateway_for) {
+        HMAP_FOR_EACH_WITH_HASH (g, node, hash_string(port->gateway_for, 0),
+                                 &gateways) {
+            if (g->port == port) {
+                return g;
+            }
+        }
+    }
+    return NULL;
+}
+
+/* Returns the link of the QP 'qpn' of 'port', if that is a gateway's. */
+const struct gateway_link *
+gateways_find_link(const struct port *port, uint32_t qpn)
+{
+    const struct gateway *g = gateways_find_owner(port);
+
+    for (uint32_t i = 0; g && i < g->process.status->n_links; i++) {
+        if (g->process.status->links[i].qpn == qpn) {
+            return &g->process.status->links[i];
+        }
+    }
+    return NULL;
+}
+
+/* The gateway's port. */
+
+/* Makes the port of 'g', or gives it the present settings.  A limit holds for
+ * what a port sends, so the gateway's port limits the VM's reads. */
+static void
+configure_port(struct gateway *g)
+{
+    const struct gateway_settings *s = &g->settings;
+    struct port_config config = {
+        .name = g->name, .bridge = g->bridge, .vlan = g->vlan,
+        .options = SMAP_INITIALIZER(&config.options),
+        .policy.restricted = true, .policing.burst_kb = s->burst_kb,
     };
-    gateway_process_init(&g->process, g->name, run_soon);
-    hmap_insert(&gateways, &g->node, hash_string(vm, 0));
-    return g;
+
+    smap_add(&config.options, "trust", s->is_relayed ? "none" : "host");
+    smap_add(&config.options, "hca", s->is_relayed ? "off" : "trusted");
+    smap_add(&config.options, "fail-fast", s->fail_fast ? "true" : "false");
+    smap_add_format(&config.options, "max-rate", "%"PRIu64, s->max_rate);
+    sset_init(&config.policy.allowed_peers);
+    sset_add(&config.policy.allowed_peers, g->vm);
+    if (g->port) {
+        registry_change_gateway(g->port, &config);
+    } else {
+        g->port = registry_add_gateway(&config, g->vm);
+    }
+    sset_destroy(&config.policy.allowed_peers);
+    smap_destroy(&config.options);
 }
 
 static void
 add_port(struct gateway *g)
 {
-    struct port_config config = {
-        .name = g->name, .bridge = g->bridge, .vlan = g->vlan,
-        .options = SMAP_CONST1(&config.options, "trust",
-                               g->is_relayed ? "none" : "host"),
-        .policy.restricted = true,
-    };
+    const struct gateway *other = NULL;
 
-    sset_init(&config.policy.allowed_peers);
-    sset_add(&config.policy.allowed_peers, g->vm);
-    g->port = registry_add_gateway(&config, g->vm);
-    sset_destroy(&config.policy.allowed_peers);
-}
-
-/* The file for the next agent. */
-
-static char *
-make_path(const char *name)
-{
-    return xasprintf("%s/"GATEWAY_FILE_PREFIX"%s.json", ovs_rundir(), name);
-}
-
-static void
-save(const struct gateway *g)
-{
-    struct json *json = json_object_create();
-
-    far_put_number(json, "version", FILE_VERSION);
-    json_object_put_string(json, "name", g->name);
-    json_object_put_string(json, "port", g->vm);
-    json_object_put_string(json, "switch", g->bridge);
-    far_put_number(json, "vlan", g->vlan);
-    json_object_put(json, "relayed", json_boolean_create(g->is_relayed));
-
-    char *path = make_path(g->name), *text = json_to_string(json, 0);
-    unlink(path);
-
-    FILE *file = fopen(path, "wxe");
-    if (!file || (fputs(text, file) < 0) + (fclose(file) != 0)) {
-        VLOG_WARN("%s: %s; the VM of %s will reconnect to its arrays after "
-                  "this agent's restart", path, ovs_strerror(errno), g->vm);
-    }
-    free(text);
-    free(path);
-    json_destroy(json);
-}
-
-static void
-load(const struct json *json)
-{
-    const char *name = far_get_name(json, "name");
-    const char *vm = far_get_name(json, "port");
-    const char *bridge = far_get_name(json, "switch");
-    uint32_t version = 0, vlan = 0;
-
-    if (name && vm && bridge && !strchr(name, '/') && !registry_lookup(name)
-        && far_get_number(json, "version", FILE_VERSION, &version)
-        && far_get_number(json, "vlan", MAX_VLAN, &vlan)) {
-        struct gateway *g = create(name, vm, bridge, vlan,
-                                   far_get_bool(json, "relayed"));
-
-        gateway_process_adopt(&g->process);
-        add_port(g);
-    }
-}
-
-/* Takes over the gateways of an earlier agent, in the first call.  Must
- * precede registry_update(), which removes the sockets of unknown ports. */
-void
-gateways_adopt(void)
-{
-    static bool is_done;
-    char *pattern = make_path("*");
-    glob_t files;
-
-    if (!is_done && !glob(pattern, 0, NULL, &files)) {
-        for (size_t i = 0; i < files.gl_pathc; i++) {
-            struct json *json = json_from_file(files.gl_pathv[i]);
-
-            if (json->type == JSON_OBJECT) {
-                load(json);
-            }
-            json_destroy(json);
+    configure_port(g);
+    SIBLING_FOR_EACH (other, g) {
+        if (other != g && other->port) {
+            rate_limit_share(&g->port->limit, &other->port->limit);
+            return;
         }
-        globfree(&files);
     }
-    is_done = true;
-    free(pattern);
 }
 
-/* Running. */
-
-/* Returns the port of the VM of 'g', if this host has it. */
-static struct port *
-find_vm(const struct gateway *g)
+/* Returns true if the settings have changed. */
+static bool
+follow_settings(struct gateway *g)
 {
-    struct port *vm = registry_lookup(g->vm);
+    const struct remote_port *remote = remote_port_lookup(g->bridge, g->vm);
+    const struct port *vm = gateways_find_vm(g);
+    struct gateway_settings *s = &g->settings, old = *s;
 
-    return vm && gateways_find(vm) == g ? vm : NULL;
+    if (vm) {
+        *s = (struct gateway_settings) {
+            .is_relayed = vm->options.trust_none,
+            .fail_fast = vm->options.fail_fast,
+            .max_pinned = vm->options.max_pinned, .max_rate = vm->limit.rate,
+            .burst_kb = vm->policing.burst_kb ? vm->policing.burst_kb
+                        : vm->companion_policing.burst_kb,
+        };
+    }
+    s->max_rate = remote ? remote->max_rate : s->max_rate;
+    return s->is_relayed != old.is_relayed || s->fail_fast != old.fail_fast
+           || s->max_pinned != old.max_pinned || s->max_rate != old.max_rate
+           || s->burst_kb != old.burst_kb;
 }
 
-/* The VM's own sessions and its gateway share max-pinned.  Returns what the
- * gateway may have. */
+/* Makes 'keys', which it takes, what other hosts know of 'port'. */
+void
+gateways_publish(struct port *port, struct smap *keys)
+{
+    if (!smap_equal(keys, &port->gateway_keys)) {
+        hmap_swap(&keys->map, &port->gateway_keys.map);
+        cluster_ports_changed();
+        poll_immediate_wake();
+        run_soon();
+    }
+    smap_destroy(keys);
+}
+
+/* The paths are published only while the VM is elsewhere.  They can only
+ * become fewer then, so no guest keeps the database busy. */
+static void
+publish(struct gateway *g)
+{
+    const struct gateway_process *p = &g->process;
+    struct smap keys = SMAP_INITIALIZER(&keys);
+
+    if (g->uplink) {
+        smap_add(&keys, GATEWAY_KEY_UPLINK, g->uplink);
+    }
+    if (g->retirement) {
+        smap_add(&keys, GATEWAY_KEY_RETIRES, retirement_names[g->retirement]);
+    }
+    if (remote_port_lookup(g->bridge, g->vm)
+        && (p->socket.fd < 0 || p->has_reported)) {
+        struct ds text = DS_EMPTY_INITIALIZER;
+        struct gateway_path *paths = NULL;
+        size_t n = gateway_paths_find(p->status, &paths);
+
+        for (size_t i = 0; i < n; i++) {
+            gateway_path_format(&paths[i], &text);
+        }
+        smap_add(&keys, GATEWAY_KEY_PATHS, ds_cstr(&text));
+        ds_destroy(&text);
+        free(paths);
+    }
+    gateways_publish(g->port, &keys);
+}
+
+/* Retiring. */
+
+/* Takes a value of GATEWAY_KEY_RETIRES, or NULL. */
+enum retirement
+gateways_parse_retirement(const char *text)
+{
+    return !text ? RETIRE_NO
+           : !strcmp(text, retirement_names[RETIRE_FORCED]) ? RETIRE_FORCED
+           : RETIRE_SAFELY;
+}
+
+static void
+update_retirement(struct gateway *g)
+{
+    enum host_drain drain = remote_port_lookup(g->bridge, g->vm)
+                            ? remote_hosts_get_own_drain() : HOST_DRAIN_NO;
+    enum retirement by_drain = drain == HOST_DRAIN_ENDS_TRAFFIC ? RETIRE_FORCED
+                               : drain ? RETIRE_SAFELY : RETIRE_NO;
+
+    g->retirement = MAX(g->replacement, by_drain);
+}
+
+/* Has the gateways of the port 'only', or all, replaced by new processes.
+ * While an earlier call's gateways are left, it concerns only those, so that
+ * their successors stay.  Returns their number. */
+size_t
+gateways_retire(const struct port *only, enum retirement retirement)
+{
+    struct gateway *g = NULL;
+    size_t n = 0;
+
+    for (int is_first = 1; is_first >= 0 && !n; is_first--) {
+        HMAP_FOR_EACH (g, node, &gateways) {
+            if ((g->replacement || !is_first)
+                && (!only || g->port == only || gateways_find_vm(g) == only)) {
+                g->replacement = retirement;
+                update_retirement(g);
+                gateway_files_save(g);
+                n++;
+            }
+        }
+    }
+    run_soon();
+    return n;
+}
+
+/* The process. */
+
+/* The VM's own sessions and its gateways share max-pinned.  Returns what 'g'
+ * may have. */
 static uint64_t
 share_pins(const struct gateway *g)
 {
-    struct port *vm = find_vm(g);
+    uint64_t left = g->settings.max_pinned, lent = 0, n_others = 0;
+    struct port *vm = gateways_find_vm(g);
+    const struct gateway *other = NULL;
     const struct session *s = NULL;
 
-    if (!vm) {
-        return 0;
+    SIBLING_FOR_EACH (other, g) {
+        lent += other->process.status->pinned;
+        n_others += other != g;
     }
-
-    uint64_t left = vm->options.max_pinned;
-    vm->pins.lent = g->process.status->pinned;
-    pins_set_limit(&vm->pins, left);
-    LIST_FOR_EACH (s, node, &vm->sessions) {
-        left -= MIN(left, pins_get_bytes(s));
+    if (vm) {
+        vm->pins.lent = lent;
+        pins_set_limit(&vm->pins, left);
+        LIST_FOR_EACH (s, node, &vm->sessions) {
+            left -= MIN(left, pins_get_bytes(s));
+        }
     }
-    return left;
+    return left / (n_others + 1);
 }
 
-/* A process keeps its routes while this agent does not know the VM's port, or
- * has yet to read the database. */
+static bool
+is_database_unread(void)
+{
+    return registry_is_resuming() && cluster_is_awaited();
+}
+
+/* A database that was made anew lists no array until the operator has applied
+ * the exported file, which also ends what is inherited from the old one. */
+static bool
+awaits_arrays(struct gateway *g)
+{
+    g->awaits_arrays = !path_admits_natives(registry_get_view(), &g->port->path)
+                       && (grace_period_is_open()
+                           || (g->awaits_arrays && last_policy_inherits()));
+    return g->awaits_arrays;
+}
+
+/* A process keeps its routes while this agent does not know the VM's port or
+ * the arrays. */
 static void
 configure(struct gateway *g)
 {
-    static struct gateway_config config = { .version = GATEWAY_MSG_VERSION };
+    static struct gateway_config config;
     const struct remote_port *remote = remote_port_lookup(g->bridge, g->vm);
     const struct port *local = registry_lookup(g->vm);
-    bool is_early = !g->process.pid && registry_is_resuming()
-                    && cluster_is_awaited();
 
+    config.version = g->version;
     config.max_pinned = share_pins(g);
-    if (!is_early && (local || remote)) {
-        memcpy(config.gid, g->port->id.gids[0], sizeof config.gid);
-        gateway_routes_fill(&config, remote ? &remote->path : &local->path,
-                            &g->port->path);
-        gateway_process_configure(&g->process, &config);
+    if ((!g->process.pid && is_database_unread()) || awaits_arrays(g)
+        || !(local || remote)) {
+        return;
     }
-}
 
-/* With 'ends', the port goes, and the process with it. */
-static void
-destroy(struct gateway *g, bool ends)
-{
-    hmap_remove(&gateways, &g->node);
-    if (ends && g->port) {
-        char *path = make_path(g->name);
-
-        unlink(path);
-        unlink(g->process.path);
-        registry_remove_gateway(g->port);
-        free(path);
-    }
-    gateway_process_uninit(&g->process);
-    free(g->name);
-    free(g->vm);
-    free(g->bridge);
-    free(g);
+    char *key = xasprintf(GATEWAY_KEY_END "%s", g->name);
+    const char *ended = smap_get(remote ? &remote->gateway_keys
+                                        : &local->gateway_keys, key);
+    memcpy(config.gid, g->port->id.gids[0], sizeof config.gid);
+    gateway_routes_fill(&config, remote ? &remote->path : &local->path,
+                        &g->port->path, g->uplink,
+                        ended && g->retirement ? ended : "");
+    gateway_process_configure(&g->process, &config);
+    free(key);
 }
 
 static void
@@ -238,61 +367,98 @@ start_if_asked(struct gateway *g)
     }
 }
 
-/* Returns when 'g' is to end.  A process that has not reported may have links.
- */
-static long long int
-update_expiry(struct gateway *g)
-{
-    const struct gateway_process *p = &g->process;
-    const struct port *vm = find_vm(g);
+/* Life cycle. */
 
-    if (p->status->n_links || (p->socket.fd >= 0 && !p->has_reported)) {
-        g->idle_since = LLONG_MAX;
-        return LLONG_MAX;
-    }
-    g->idle_since = MIN(g->idle_since, time_msec());
-    return g->idle_since + (vm && vm->path.up ? IDLE_MS : DESERTED_MS);
+/* Copies what a gateway's file has from 'model'. */
+static struct gateway *
+create(const struct gateway *model)
+{
+    struct gateway *g = xmalloc(sizeof *g);
+
+    *g = (struct gateway) {
+        .name = xstrdup(model->name), .vm = xstrdup(model->vm),
+        .bridge = xstrdup(model->bridge), .vlan = model->vlan,
+        .uplink = nullable_xstrdup(model->uplink), .version = model->version,
+        .settings = model->settings, .replacement = model->replacement,
+        .retirement = model->replacement, .idle_since = time_msec(),
+    };
+    gateway_process_init(&g->process, g->name, run_soon);
+    hmap_insert(&gateways, &g->node, hash_string(g->vm, 0));
+    return g;
 }
 
-/* Returns true if a gateway has begun to take requests. */
-bool
-gateways_run(void)
+static bool
+is_name_taken(const struct port *vm, const char *name)
 {
-    struct gateway *g = NULL;
-    bool has_begun = false;
+    const struct gateway *g = NULL;
 
-    if (time_msec() < due && seqno == registry_get_seqno()) {
-        return false;
-    }
-    due = LLONG_MAX;
-    HMAP_FOR_EACH_SAFE (g, node, &gateways) {
-        if (!g->port) {
-            save(g);
-            add_port(g);
-            registry_refresh();
-        }
-        start_if_asked(g);
-        configure(g);
-        has_begun |= g->process.status->listens && !g->listened;
-        g->listened = g->process.status->listens;
-
-        long long int expiry = update_expiry(g);
-        if (time_msec() >= expiry) {
-            destroy(g, true);
-        } else {
-            due = MIN(due, expiry);
+    GATEWAYS_FOR_EACH_OF (g, vm) {
+        if (!strcmp(g->name, name)) {
+            return true;
         }
     }
-    seqno = registry_get_seqno();
-    return has_begun;
+    return registry_lookup(name);
 }
 
+static struct gateway *
+create_for(const struct port *vm, const char *uplink)
+{
+    uint32_t hash = hash_string(vm->path.host->name, vm->vlan);
+    char name[HANDOVER_NAME_SIZE];
+
+    hash = hash_string(vm->name, hash_string(vm->bridge, hash));
+    do {
+        hash = hash_string(uplink, hash);
+        snprintf(name, sizeof name, "%.40s-nvme-%08"PRIx32, vm->name, hash);
+    } while (is_name_taken(vm, name));
+
+    return create(&(struct gateway) {
+        .name = name, .vm = vm->name, .bridge = vm->bridge, .vlan = vm->vlan,
+        .uplink = CONST_CAST(char *, uplink), .version = GATEWAY_MSG_VERSION,
+    });
+}
+
+static void
+adopt(const struct gateway *saved)
+{
+    if (!registry_lookup(saved->name)) {
+        struct gateway *g = create(saved);
+
+        g->awaits_arrays = true;
+        gateway_process_adopt(&g->process);
+        add_port(g);
+    }
+}
+
+/* Takes over the gateways of an earlier agent, in the first call.  Must
+ * precede registry_update(), which removes the sockets of unknown ports. */
 void
-gateways_wait(void)
+gateways_adopt(void)
 {
-    if (!hmap_is_empty(&gateways)) {
-        poll_timer_wait_until(seqno == registry_get_seqno() ? due : 0);
+    static bool is_done;
+
+    if (!is_done) {
+        gateway_files_load_all(adopt);
     }
+    is_done = true;
+}
+
+/* With 'ends', the port goes, and the process with it. */
+static void
+destroy(struct gateway *g, bool ends)
+{
+    hmap_remove(&gateways, &g->node);
+    if (ends && g->port) {
+        gateway_files_remove(g);
+        unlink(g->process.path);
+        registry_remove_gateway(g->port);
+    }
+    gateway_process_uninit(&g->process);
+    free(g->name);
+    free(g->vm);
+    free(g->bridge);
+    free(g->uplink);
+    free(g);
 }
 
 void
@@ -305,64 +471,129 @@ gateways_destroy(bool end_all)
     }
 }
 
-/* Returns the GID of the gateway of 'vm', or NULL while that starts. */
-const uint8_t *
-gateways_ask(const struct port *vm)
+/* Running. */
+
+/* Returns when 'g' is to end.  A process that has not reported may have links.
+ */
+static long long int
+update_expiry(struct gateway *g)
 {
-    struct gateway *g = CONST_CAST(struct gateway *, gateways_find(vm));
+    const struct gateway_process *p = &g->process;
+    const struct port *vm = gateways_find_vm(g);
 
-    if (!g) {
-        uint32_t hash = hash_string(vm->path.host->name, vm->vlan);
-        char *name = xasprintf(
-            "%.40s-nvme-%08"PRIx32, vm->name,
-            hash_string(vm->name, hash_string(vm->bridge, hash)));
+    if (p->status->n_links || (p->socket.fd >= 0 && !p->has_reported)) {
+        g->idle_since = LLONG_MAX;
+        return LLONG_MAX;
+    }
+    g->idle_since = MIN(g->idle_since, time_msec());
+    return g->idle_since + (vm && vm->path.up && g->uplink && !g->retirement
+                            ? IDLE_MS : DESERTED_MS);
+}
 
-        g = registry_lookup(name) ? NULL
-            : create(name, vm->name, vm->bridge, vm->vlan,
-                     vm->options.trust_none);
-        free(name);
-        if (!g) {
-            return NULL;
+static void
+run_gateway(struct gateway *g)
+{
+    if (follow_settings(g) || !g->port) {
+        gateway_files_save(g);
+        if (g->port) {
+            configure_port(g);
+        } else {
+            add_port(g);
+            registry_refresh();
         }
     }
+    update_retirement(g);
+    start_if_asked(g);
+    configure(g);
+    publish(g);
+}
+
+/* Returns true if a gateway has begun to take requests. */
+bool
+gateways_run(void)
+{
+    struct gateway *g = NULL;
+    bool has_begun = false;
+
+    if (time_msec() < due && registry_seqno == registry_get_seqno()) {
+        return false;
+    }
+    due = LLONG_MAX;
+    registry_seqno = registry_get_seqno();
+    n_runs++;
+    HMAP_FOR_EACH_SAFE (g, node, &gateways) {
+        run_gateway(g);
+        has_begun |= g->process.status->listens && !g->listened;
+        g->listened = g->process.status->listens;
+
+        long long int expiry = update_expiry(g);
+        if (time_msec() >= expiry) {
+            destroy(g, true);
+        } else {
+            due = MIN(due, expiry);
+        }
+    }
+    return has_begun;
+}
+
+void
+gateways_wait(void)
+{
+    poll_timer_wait_until(registry_seqno == registry_get_seqno() ? due : 0);
+}
+
+/* Returns a number that grows when gateways, their paths or any port may have
+ * changed. */
+uint64_t
+gateways_get_seqno(void)
+{
+    return n_runs;
+}
+
+/* Returns false while a new agent may not know all paths yet. */
+bool
+gateways_are_known(void)
+{
+    const struct gateway *g = NULL;
+
+    HMAP_FOR_EACH (g, node, &gateways) {
+        if (!g->process.pid && g->process.socket.fd >= 0
+            && !g->process.has_reported && registry_is_resuming()) {
+            return false;
+        }
+    }
+    return !is_database_unread();
+}
+
+/* Returns the GID of the gateway by which 'vm' reaches 'array', or NULL while
+ * that starts.  The path decision must have chosen a gateway. */
+const uint8_t *
+gateways_ask(const struct port *vm, const uint8_t array[16])
+{
+    const struct gateway *found = NULL;
+    struct array_sources sources;
+
+    array_sources_find(registry_get_view(), &vm->path, array, &sources);
+
+    const char *uplink = sources.all[0].uplink->name;
+    GATEWAYS_FOR_EACH_OF (found, vm) {
+        if (nullable_string_is_equal(found->uplink, uplink)
+            && !found->replacement) {
+            break;
+        }
+    }
+
+    struct gateway *g = found ? CONST_CAST(struct gateway *, found)
+                              : create_for(vm, uplink);
     g->idle_since = MAX(g->idle_since, time_msec());
     if (g->process.status->listens) {
+        update_retirement(g);
         configure(g);
         return g->port->id.gids[0];
     }
     if (!g->is_asked && g->process.socket.fd < 0) {
         g->is_asked = true;
         run_soon();
-    }
-    return NULL;
-}
-
-/* Returns the gateway of this host that has 'port' or serves it, or NULL. */
-const struct gateway *
-gateways_find(const struct port *port)
-{
-    const char *vm = port->gateway_for ? port->gateway_for : port->name;
-    const struct gateway *g = NULL;
-
-    HMAP_FOR_EACH_WITH_HASH (g, node, hash_string(vm, 0), &gateways) {
-        if (!strcmp(g->vm, vm) && !strcmp(g->bridge, port->bridge)
-            && g->vlan == port->vlan) {
-            return g;
-        }
-    }
-    return NULL;
-}
-
-/* Returns the link of the QP 'qpn' of 'port', if that is a gateway's. */
-const struct gateway_link *
-gateways_find_link(const struct port *port, uint32_t qpn)
-{
-    const struct gateway *g = port->gateway_for ? gateways_find(port) : NULL;
-
-    for (uint32_t i = 0; g && i < g->process.status->n_links; i++) {
-        if (g->process.status->links[i].qpn == qpn) {
-            return &g->process.status->links[i];
-        }
     }
     return NULL;
 }

@@ -10,6 +10,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "agent/path/array-sources.h"
 #include "base/text.h"
 #include "common/peer-list.h"
 #include "common/port-options.h"
@@ -546,15 +547,51 @@ why_no_gateway(const struct path_port *port)
     return "its host has no HCA as uplink; add one (pvrdma-ctl uplink-add)";
 }
 
+struct address {
+    char text[INET6_ADDRSTRLEN];
+};
+
+static struct address
+format_address(const uint8_t gid[16])
+{
+    struct in6_addr in6;
+    struct address a;
+
+    memcpy(&in6, gid, sizeof in6);
+    value_format_ip(&in6, a.text);
+    return a;
+}
+
+static bool
+refuse_sourceless(struct path_query *q, struct path_decision *d,
+                  const struct array_sources *sources)
+{
+    const struct path_port *src = q->src;
+
+    if (sources->shunned_vlan >= 0) {
+        return refuse_native(q, d, EADDRNOTAVAIL, "the host's route leaves on "
+                             "VLAN %d, for which this address is admitted "
+                             "too; if both are one array, say so (pvrdma-ctl "
+                             "--may-exist native-add %s %s %u wire-vlan=%d)",
+                             sources->shunned_vlan, src->bridge,
+                             format_address(q->gid).text, src->vlan,
+                             sources->shunned_vlan);
+    }
+    return refuse_native(q, d, EADDRNOTAVAIL, "no route to %s leaves by an "
+                         "uplink, and the uplinks have no address of the "
+                         "array's family on VLAN %u that is no port's: add "
+                         "the route (ip route add) or the address (ip address "
+                         "add)", format_address(q->gid).text,
+                         sources->own_vlan);
+}
+
 /* No QP has a path to the array itself. */
 static bool
 decide_gateway(struct path_query *q, struct path_decision *d)
 {
-    struct path_source sources[PATH_MAX_SOURCES];
     const struct path_port *src = q->src;
     const char *why = why_no_gateway(src);
-    char text[INET6_ADDRSTRLEN];
-    struct in6_addr address;
+    struct array_sources sources;
 
     if (why) {
         return refuse_native(q, d, EOPNOTSUPP, "%s gets no NVMe gateway: %s",
@@ -564,20 +601,20 @@ decide_gateway(struct path_query *q, struct path_decision *d)
         return refuse_native(q, d, ENETDOWN, "the NVMe gateway of %s has no "
                              "uplink that is up: %s", src->name, why);
     }
-    if (!path_find_sources(q->view, src, q->gid, sources)) {
-        return refuse_native(q, d, EADDRNOTAVAIL, "the NVMe gateway of %s has "
-                             "no address of the array's family on VLAN %u: "
-                             "give the uplink's Ethernet device one there "
-                             "that is no port's (ip address add)", src->name,
-                             src->vlan);
+    array_sources_find(q->view, src, q->gid, &sources);
+    if (!sources.n) {
+        return refuse_sourceless(q, d, &sources);
     }
-    memcpy(&address, sources[0].gid, sizeof address);
-    value_format_ip(&address, text);
+
+    const struct array_source *best = &sources.all[0];
     d->by_gateway = q->qp_type == PORT_QP_RC;
     return refuse_native(q, d, EOPNOTSUPP, "a gateway carries NVMe, by uplink "
-                         "%s from %s, only for a pvrdma-vm of the VMs' user "
-                         "and of 0.7.0 or later", sources[0].uplink->name,
-                         text);
+                         "%s from %s%s, only for a pvrdma-vm of the VMs' user "
+                         "and of 0.7.0 or later", best->uplink->name,
+                         format_address(best->gid->raw).text,
+                         best->has_route ? ""
+                         : " (no route leaves by an uplink, so the array must "
+                           "be a neighbour; see \"ip route\")");
 }
 
 /* A port in native mode falls back to roce unless the host has its address:

@@ -33,6 +33,7 @@ path_view_init(struct path_view *view)
     view->is_stale = NULL;
     view->is_partial = NULL;
     view->is_unread = NULL;
+    view->find_route = NULL;
 }
 
 void
@@ -136,19 +137,25 @@ path_find_port(const struct path_query *q)
 
 /* Native endpoints are known by switch and VLAN. */
 const struct path_native *
-path_find_native(const struct path_query *q)
+path_view_find_native(const struct path_view *view, const char *bridge,
+                      uint16_t vlan, const uint8_t gid[16])
 {
     const struct path_native_node *n;
 
-    HMAP_FOR_EACH_WITH_HASH (n, node, hash_bytes(q->gid, 16, 0),
-                             &q->view->natives) {
-        if (!memcmp(n->native->gid, q->gid, 16)
-            && !strcmp(n->native->bridge, q->src->bridge)
-            && n->native->vlan == q->src->vlan) {
+    HMAP_FOR_EACH_WITH_HASH (n, node, hash_bytes(gid, 16, 0), &view->natives) {
+        if (!memcmp(n->native->gid, gid, 16)
+            && !strcmp(n->native->bridge, bridge) && n->native->vlan == vlan) {
             return n->native;
         }
     }
     return NULL;
+}
+
+const struct path_native *
+path_find_native(const struct path_query *q)
+{
+    return path_view_find_native(q->view, q->src->bridge, q->src->vlan,
+                                 q->gid);
 }
 
 /* The same on any VLAN of the switch. */
@@ -197,69 +204,6 @@ path_uplink_find_gid(const struct path_uplink *uplink,
         }
     }
     return NULL;
-}
-
-/* Returns how many leading bits 'source' has in common with 'array', up to the
- * usual length of a subnet, or -1 if it cannot reach that address. */
-static int
-rate_source(const uint8_t source[16], const uint8_t array[16])
-{
-    static const uint8_t ipv4[12] = { [10] = 0xff, [11] = 0xff };
-    bool is_ipv4 = !memcmp(array, ipv4, sizeof ipv4);
-    int n = 0, most = is_ipv4 ? 96 + 24 : 64;
-
-    while (n < most && !((source[n / 8] ^ array[n / 8]) & 0x80 >> n % 8)) {
-        n++;
-    }
-    return is_ipv4 == !memcmp(source, ipv4, sizeof ipv4)
-           && source[0] != 0xfe ? n : -1;
-}
-
-/* Inserts 'new' behind those of the 'n' 'sources' that suit 'array' as well.
- * Returns their new number. */
-static size_t
-insert_source(struct path_source sources[PATH_MAX_SOURCES], size_t n,
-              struct path_source new, const uint8_t array[16])
-{
-    size_t i = 0;
-
-    while (i < n && rate_source(sources[i].gid, array)
-                    >= rate_source(new.gid, array)) {
-        i++;
-    }
-    if (i < PATH_MAX_SOURCES) {
-        n = MIN(n + 1, PATH_MAX_SOURCES);
-        memmove(&sources[i + 1], &sources[i], (n - i - 1) * sizeof *sources);
-        sources[i] = new;
-    }
-    return n;
-}
-
-/* Finds the uplinks' addresses on the VLAN of 'port' that are no port's, the
- * nearest to 'array' first.  Returns their number. */
-size_t
-path_find_sources(const struct path_view *view, const struct path_port *port,
-                  const uint8_t array[16],
-                  struct path_source sources[PATH_MAX_SOURCES])
-{
-    size_t n = 0;
-
-    for (size_t i = 0; i < port->host->n_uplinks; i++) {
-        const struct path_uplink *u = &port->host->uplinks[i];
-        bool is_usable = u->up && !strcmp(u->bridge, port->bridge);
-
-        for (size_t j = 0; is_usable && j < u->n_gids; j++) {
-            const struct hca_gid *g = &u->gids[j];
-
-            if (g->v2 && g->vlan == port->vlan
-                && rate_source(g->raw, array) >= 0
-                && !path_view_has_port(view, g->raw)) {
-                n = insert_source(sources, n,
-                                  (struct path_source) { u, g->raw }, array);
-            }
-        }
-    }
-    return n;
 }
 
 /* Holds back the path that the rules chose in '*d'.  Fills 'step' unless it is

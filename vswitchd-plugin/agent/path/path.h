@@ -113,15 +113,16 @@ struct path_native {
     uint8_t gid[16];
     const char *description;
     bool is_nvme;               /* Has protocol=nvme. */
+    bool has_wire_vlan;         /* Does a gateway leave only on the next? */
+    uint16_t wire_vlan;
 };
 
-/* An address of this host from which a gateway can reach an array. */
-struct path_source {
-    const struct path_uplink *uplink;
-    const uint8_t *gid;
+/* The host's route from one of its addresses to an array. */
+struct path_route {
+    int prefix_len;             /* 0: a default route; -1: there is none. */
+    bool is_hosts_device;       /* The host itself would leave by it... */
+    bool is_hosts_source;       /* ...and from that address. */
 };
-
-#define PATH_MAX_SOURCES 8
 
 /* State of the switch, as this host sees it. */
 struct path_view {
@@ -130,6 +131,8 @@ struct path_view {
     bool (*is_stale)(void);     /* Is the database away?  May be NULL. */
     bool (*is_partial)(void);   /* Are hosts still to fill it?  Likewise. */
     bool (*is_unread)(void);    /* Is a new agent reading it?  Likewise. */
+    void (*find_route)(const struct hca_gid *from, const uint8_t to[16],
+                       struct path_route *);            /* Likewise. */
 };
 
 struct path_decision {
@@ -173,6 +176,10 @@ void path_view_init(struct path_view *);
 void path_view_uninit(struct path_view *);
 void path_view_add(struct path_view *, const struct path_port *);
 void path_view_add_native(struct path_view *, const struct path_native *);
+const struct path_native *path_view_find_native(const struct path_view *,
+                                                const char *bridge,
+                                                uint16_t vlan,
+                                                const uint8_t gid[16]);
 bool path_view_has_port(const struct path_view *, const uint8_t gid[16]);
 void path_view_visit_gids(const struct path_view *, bool with_ports,
                           void (*visit)(void *aux, const uint8_t gid[16]),
@@ -184,9 +191,6 @@ const char *path_compare_fabrics(enum hca_fabric, enum hca_fabric);
 const struct hca_gid *path_uplink_find_gid(const struct path_uplink *,
                                            const struct path_port *,
                                            const uint8_t gid[16]);
-size_t path_find_sources(const struct path_view *, const struct path_port *,
-                         const uint8_t array[16],
-                         struct path_source[PATH_MAX_SOURCES]);
 
 void path_decide(const struct path_view *, const struct path_port *src,
                  const uint8_t dst_gid[16], enum port_qp_type,

@@ -77,6 +77,7 @@ port_create(const char *name, uint32_t first_qpn)
     sset_init(&port->policy.allowed_peers);
     lease_space_init(&port->qps, first_qpn);
     backlog_init(&port->backlog);
+    smap_init(&port->gateway_keys);
     return port;
 }
 
@@ -133,6 +134,7 @@ port_destroy(struct port *port, bool remove_socket)
     free(port->conflict);
     free(port->loss);
     free(port->gateway_for);
+    smap_destroy(&port->gateway_keys);
     free(port->bridge);
     free(port->name);
     free(port);

@@ -38,6 +38,7 @@
 #include "openvswitch/hmap.h"
 #include "openvswitch/list.h"
 #include "openvswitch/token-bucket.h"
+#include "smap.h"
 
 struct json;
 struct port;
@@ -71,6 +72,7 @@ struct port {
     char *name;                 /* Immutable. */
     char *gateway_for;          /* As in struct path_port.  Such a port has no
                                  * Interface. */
+    struct smap gateway_keys;   /* What agent/gateway tells other hosts. */
 
     /* Configuration. */
     char *bridge;

@@ -6,6 +6,7 @@
 #include "agent/port/rate-limit.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <sys/mman.h>
 #include <unistd.h>
 
@@ -93,25 +94,45 @@ rate_limit_uninit(struct rate_limit *limit)
 
 /* Sessions. */
 
+/* Takes 'fd'.  Returns 0 or a positive errno. */
+static int
+map_bucket(struct rate_limit *limit, int fd)
+{
+    void *bucket = mmap(NULL, sizeof *limit->bucket, PROT_READ | PROT_WRITE,
+                        MAP_SHARED, fd, 0);
+
+    if (bucket == MAP_FAILED) {
+        int error = errno;
+
+        close(fd);
+        return error;
+    }
+    limit->bucket = bucket;
+    limit->fd = fd;
+    return 0;
+}
+
 /* Returns 0 or a positive errno. */
 static int
 make_bucket(struct rate_limit *limit)
 {
-    int error = memfd_create_sealed("pvrdma-rate", sizeof *limit->bucket,
-                                    &limit->fd);
-    if (error) {
-        return error;
-    }
+    int fd = -1;
+    int error = memfd_create_sealed("pvrdma-rate", sizeof *limit->bucket, &fd);
 
-    void *bucket = mmap(NULL, sizeof *limit->bucket, PROT_READ | PROT_WRITE,
-                        MAP_SHARED, limit->fd, 0);
-    if (bucket == MAP_FAILED) {
-        error = errno;
-        close(limit->fd);
-        return error;
+    return error ? error : map_bucket(limit, fd);
+}
+
+/* Lets the sessions of two ports have one rate together.  'limit' has no
+ * bucket yet.  Without a descriptor, each port keeps a rate of its own. */
+void
+rate_limit_share(struct rate_limit *limit, struct rate_limit *other)
+{
+    int fd = other->bucket || !make_bucket(other)
+             ? fcntl(other->fd, F_DUPFD_CLOEXEC, 0) : -1;
+
+    if (fd >= 0) {
+        map_bucket(limit, fd);
     }
-    limit->bucket = bucket;
-    return 0;
 }
 
 /* Tells 's' the limit of its port, if its library knows limits.  Returns false

@@ -39,6 +39,7 @@ struct rate_limit {
 bool rate_limit_update(struct port *);
 void rate_limit_uninit(struct rate_limit *);
 
+void rate_limit_share(struct rate_limit *, struct rate_limit *other);
 bool rate_limit_tell(struct session *);
 
 uint64_t rate_limit_get_waited_ns(const struct rate_limit *);

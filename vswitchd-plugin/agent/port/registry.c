@@ -20,6 +20,7 @@
 #include "agent/port/port-memory.h"
 #include "agent/port/port-socket.h"
 #include "agent/port/session.h"
+#include "agent/uplink/host-routes.h"
 #include "agent/uplink/uplinks.h"
 #include "agent/util/history.h"
 #include "coverage.h"
@@ -476,6 +477,7 @@ update_states(struct sset *changed)
     peers_refresh_reachability();
     remote_ports_add_to_view(&view);
     view.is_unread = is_database_unread;
+    view.find_route = host_routes_find;
     free(sorted);
 }
 
@@ -569,6 +571,19 @@ registry_add_gateway(const struct port_config *config, const char *vm)
     port->gateway_for = xstrdup(vm);
     port_configure(port, config, &host_key);
     return port;
+}
+
+/* Gives the port of a gateway another 'config'. */
+void
+registry_change_gateway(struct port *port, const struct port_config *config)
+{
+    struct sset changed = SSET_INITIALIZER(&changed);
+
+    if (port_configure(port, config, &host_key)) {
+        sset_add(&changed, port->name);
+    }
+    refresh(&changed);
+    sset_destroy(&changed);
 }
 
 void

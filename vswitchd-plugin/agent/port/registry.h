@@ -37,6 +37,7 @@ void registry_refresh(void);
 void registry_refresh_soon(void);
 void registry_set_host_name(const char *name);
 struct port *registry_add_gateway(const struct port_config *, const char *vm);
+void registry_change_gateway(struct port *, const struct port_config *);
 void registry_remove_gateway(struct port *);
 void registry_run(void);
 void registry_wait(void);

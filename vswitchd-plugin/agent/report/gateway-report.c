@@ -5,15 +5,18 @@
 
 #include "agent/report/gateway-report.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 #include "agent/channel/channel.h"
 #include "agent/channel/far-channel.h"
 #include "agent/cluster/remote-ports.h"
 #include "agent/gateway/gateways.h"
+#include "agent/path/array-sources.h"
 #include "agent/port/registry.h"
 #include "agent/port/session.h"
 #include "agent/report/report-private.h"
+#include "common/gateway-keys.h"
 #include "common/ovs-compat.h"
 #include "common/value.h"
 #include "openvswitch/dynamic-string.h"
@@ -60,6 +63,10 @@ gateway_to_json(const struct gateway *g)
         json_array_add(queues, link_to_json(&p->status->links[i]));
     }
     json_object_put_string(json, "name", g->name);
+    if (g->uplink) {
+        json_object_put_string(json, "uplink", g->uplink);
+    }
+    json_object_put(json, "retires", json_boolean_create(g->retirement));
     json_object_put(json, "queues", queues);
     put_int(json, "pinned_bytes", p->status->pinned);
     if (p->failure && time_msec() < p->failed_at + FAILURE_MS) {
@@ -89,21 +96,56 @@ add_remote_gateways(struct json *array, const struct session *s)
     }
 }
 
+static int
+compare_gateways(const void *a_, const void *b_)
+{
+    const struct gateway *a = *(const struct gateway *const *) a_;
+    const struct gateway *b = *(const struct gateway *const *) b_;
+    int order = strcmp(a->uplink ? a->uplink : "", b->uplink ? b->uplink : "");
+
+    return order ? order : strcmp(a->name, b->name);
+}
+
+static void
+add_local_gateways(struct json *array, const struct port *vm)
+{
+    const struct gateway **all = NULL, *g = NULL;
+    size_t n = 0;
+
+    GATEWAYS_FOR_EACH_OF (g, vm) {
+        all = (const struct gateway **) xrealloc((void *) all,
+                                                 (n + 1) * sizeof(void *));
+        all[n++] = g;
+    }
+    if (n) {
+        qsort((void *) all, n, sizeof(void *), compare_gateways);
+    }
+    for (size_t i = 0; i < n; i++) {
+        json_array_add(array, gateway_to_json(all[i]));
+    }
+    free((void *) all);
+}
+
 /* A gateway is shown with its VM's port, or with its own if this host does not
  * have that. */
 void
 gateway_report_put(struct json *object, const struct port *port)
 {
-    const struct gateway *g = gateways_find(port);
+    const char *handover = smap_get(&port->gateway_keys, GATEWAY_KEY_HANDOVER);
+    const struct gateway *own = gateways_find_owner(port);
     struct json *array = json_array_create_empty();
     const struct session *s = NULL;
 
     if (port->gateway_for) {
         json_object_put_string(object, "gateway_for", port->gateway_for);
     }
-    if (g && !(port->gateway_for && registry_lookup(port->gateway_for))) {
-        json_array_add(array, gateway_to_json(g));
+    if (handover) {
+        json_object_put_string(object, "handover", handover);
     }
+    if (own && !registry_lookup(port->gateway_for)) {
+        json_array_add(array, gateway_to_json(own));
+    }
+    add_local_gateways(array, port);
     LIST_FOR_EACH (s, node, &port->sessions) {
         if (s->vm) {
             add_remote_gateways(array, s);
@@ -133,8 +175,12 @@ format_gateway(struct ds *ds, const struct json *json)
                       json_string(get(json, "host")));
         return;
     }
-    ds_put_format(ds, ", %"PRId64" MiB pinned\n",
-                  json_integer(get(json, "pinned_bytes")) >> 20);
+    if (get(json, "uplink")) {
+        ds_put_format(ds, " by uplink %s", json_string(get(json, "uplink")));
+    }
+    ds_put_format(ds, ", %"PRId64" MiB pinned%s\n",
+                  json_integer(get(json, "pinned_bytes")) >> 20,
+                  json_boolean(get(json, "retires")) ? ", to be replaced" : "");
     for (size_t i = 0; i < json_array_size(queues); i++) {
         const struct json *q = json_array_at(queues, i);
 
@@ -164,12 +210,32 @@ gateway_report_format(struct ds *ds, const struct json *object)
     for (size_t i = 0; array && i < json_array_size(array); i++) {
         format_gateway(ds, json_array_at(array, i));
     }
+    if (get(object, "handover")) {
+        ds_put_format(ds, "  handover: %s\n",
+                      json_string(get(object, "handover")));
+    }
 }
 
 struct survey {
     const struct port *port;
-    struct json *arrays;
+    struct json *arrays, *sources;
 };
+
+static struct json *
+source_to_json(const struct port *port, const uint8_t array[16])
+{
+    struct json *json = json_object_create();
+    struct array_sources sources;
+    char text[INET6_ADDRSTRLEN];
+
+    array_sources_find(registry_get_view(), &port->path, array, &sources);
+    json_object_put_string(json, "uplink", sources.all[0].uplink->name);
+    json_object_put_string(json, "source",
+                           format_address(sources.all[0].gid->raw, text));
+    json_object_put(json, "routed",
+                    json_boolean_create(sources.all[0].has_route));
+    return json;
+}
 
 static void
 put_array(void *survey_, const uint8_t gid[16])
@@ -184,15 +250,23 @@ put_array(void *survey_, const uint8_t gid[16])
         json_object_put_string(survey->arrays, format_address(gid, text),
                                d.by_gateway ? "" : d.reason);
     }
+    if (d.by_gateway) {
+        json_object_put(survey->sources, format_address(gid, text),
+                        source_to_json(survey->port, gid));
+    }
 }
 
-/* Returns an object with each array that 'port' is to reach by a gateway, and
- * what it lacks for that, or "". */
-struct json *
-gateway_report_arrays(const struct port *port)
+/* Adds an object for 'port' to 'arrays' and to 'sources'.  The first has each
+ * array that 'port' is to reach by a gateway, and what it lacks for that, or
+ * "".  The second has the way to each that lacks nothing. */
+void
+gateway_report_arrays(const struct port *port, struct json *arrays,
+                      struct json *sources)
 {
-    struct survey survey = { port, json_object_create() };
+    struct survey survey = { port, json_object_create(),
+                             json_object_create() };
 
     path_view_visit_gids(registry_get_view(), false, put_array, &survey);
-    return survey.arrays;
+    json_object_put(arrays, port->name, survey.arrays);
+    json_object_put(sources, port->name, survey.sources);
 }

@@ -14,6 +14,7 @@ struct port;
 
 void gateway_report_put(struct json *object, const struct port *);
 void gateway_report_format(struct ds *, const struct json *object);
-struct json *gateway_report_arrays(const struct port *);
+void gateway_report_arrays(const struct port *, struct json *arrays,
+                           struct json *sources);
 
 #endif /* agent/report/gateway-report.h */

@@ -95,6 +95,7 @@ run_health(struct unixctl_conn *conn, int argc OVS_UNUSED,
     struct json *copying = json_object_create();
     struct json *admitted = json_object_create();
     struct json *arrays = json_object_create();
+    struct json *sources = json_object_create();
     struct json *defined = json_object_create();
     const struct port *port;
 
@@ -106,7 +107,7 @@ run_health(struct unixctl_conn *conn, int argc OVS_UNUSED,
                 path_admits_natives(registry_get_view(), &port->path)));
         }
         if (port->path.for_vm && !port->path.native_ids) {
-            json_object_put(arrays, port->name, gateway_report_arrays(port));
+            gateway_report_arrays(port, arrays, sources);
         }
         if ((port->path.native_ids
              || (port->path.roce_uplink && !port->path.no_roce))
@@ -131,6 +132,7 @@ run_health(struct unixctl_conn *conn, int argc OVS_UNUSED,
     json_object_put_string(json, "remote", cluster_get_remote());
     json_object_put_string(json, "instance", cluster_get_instance());
     json_object_put(json, "arrays", arrays);
+    json_object_put(json, "array_sources", sources);
     json_object_put(json, "defined", defined);
     json_object_put(json, "hosts", hosts_to_json());
     json_object_put(json, "native", native);

@@ -116,9 +116,9 @@
     METRIC(ROCE, "port_roce_events_total",                                  \
            "Packets, faults and drops on path roce, by event.")             \
     METRIC(GATEWAY_QUEUES, "port_gateway_queues",                           \
-           "NVMe queues of the port's gateway on this host.")               \
+           "NVMe queues of the port's gateways on this host.")               \
     METRIC(GATEWAY_FAILURES, "port_gateway_failures_total",                 \
-           "Queues that the gateway has refused or lost, and its crashes.") \
+           "Queues that its gateways have refused or lost, and crashes.") \
     METRIC(UPLINK_UP, "uplink_up", "1 if the uplink is up.")                \
     METRIC(UPLINK_ACTIVE, "uplink_active",                                  \
            "1 if new channels use the uplink.")                             \
@@ -351,11 +351,16 @@ put_roce_uplinks(struct page *page)
 static void
 put_gateway(struct page *page, const struct port *port)
 {
-    const struct gateway *g = gateways_find(port);
+    uint64_t n_queues = 0, n_failures = 0;
+    const struct gateway *g;
 
+    GATEWAYS_FOR_EACH_OF (g, port) {
+        n_queues += g->process.status->n_links;
+        n_failures += g->process.n_failures;
+    }
     if (port->path.for_vm) {
-        put(page, M_GATEWAY_QUEUES, g ? g->process.status->n_links : 0);
-        put(page, M_GATEWAY_FAILURES, g ? g->process.n_failures : 0);
+        put(page, M_GATEWAY_QUEUES, n_queues);
+        put(page, M_GATEWAY_FAILURES, n_failures);
     }
 }
 

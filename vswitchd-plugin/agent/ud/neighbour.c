@@ -71,7 +71,8 @@ lookup_native(const struct session *s, const uint8_t gid[16], uint8_t mac[6])
         make_up_mac(gid, mac);
         return true;
     }
-    if ((port->path.native_ids || port->path.roce_uplink) && !d.dst) {
+    if (!d.dst && (port->path.native_ids || port->path.roce_uplink
+                   || path_admits_natives(registry_get_view(), &port->path))) {
         denials_add(&(struct denial) { .port = port, .kind = "ARP",
                                        .peer_gid = gid, .attempt = s->id },
                     d.reason);

@@ -1,0 +1,204 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#include <config.h>
+
+#include "ctl/commands/drain.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/gateway-keys.h"
+#include "common/host-features.h"
+#include "ctl/base/pvctl-options.h"
+#include "ctl/base/warnings.h"
+#include "ctl/db/hostnames.h"
+#include "ctl/db/pvctl.h"
+#include "svec.h"
+#include "util.h"
+
+static void
+pre_drain(struct ctl_context *ctx)
+{
+    pvctl_pre(ctx, &pvrec_table_host, &pvrec_table_host_private,
+              &pvrec_table_port, &pvrec_table_port_binding,
+              &pvrec_table_port_gid);
+}
+
+/* Returns the binding of the host that has the port 'name', or NULL. */
+static const struct pvrec_port_binding *
+find_holder(const char *switch_, const char *name)
+{
+    const struct pvrec_port *port = pvctl_port_find(switch_, name);
+
+    return port ? pvctl_port_holder(port) : NULL;
+}
+
+/* If 'b' is a gateway that may carry paths of a VM on another host, returns
+ * the binding of that VM. */
+static const struct pvrec_port_binding *
+find_moved_vm(const struct pvrec_port_binding *b)
+{
+    const char *name = smap_get(&b->options, GATEWAY_KEY_FOR);
+    const char *paths = smap_get(&b->options, GATEWAY_KEY_PATHS);
+    const struct pvrec_port_binding *vm
+        = name && (!paths || paths[0]) ? find_holder(b->switch_, name) : NULL;
+
+    return vm && strcmp(vm->host, b->host) != 0 ? vm : NULL;
+}
+
+/* Returns the host of 'gateway' or of 'vm' that cannot hand over, or NULL. */
+static const char *
+find_old_agent(const struct pvrec_port_binding *gateway,
+               const struct pvrec_port_binding *vm)
+{
+    const char *names[] = { gateway->host, vm->host };
+
+    for (size_t i = 0; i < ARRAY_SIZE(names); i++) {
+        const struct pvrec_host *host = pvctl_host_find(names[i]);
+
+        if (host && !smap_get(&host->features, HOST_FEATURE_HANDOVER)) {
+            return names[i];
+        }
+    }
+    return NULL;
+}
+
+static void
+set_drain(const struct pvrec_host *host, bool drain)
+{
+    pvrec_host_set_drain(host, drain);
+    if (drain && pvctl_options.end_traffic) {
+        pvrec_host_update_external_ids_setkey(host, GATEWAY_DRAIN_ENDS_TRAFFIC,
+                                              "true");
+    } else if (smap_get(&host->external_ids, GATEWAY_DRAIN_ENDS_TRAFFIC)) {
+        pvrec_host_update_external_ids_delkey(host,
+                                              GATEWAY_DRAIN_ENDS_TRAFFIC);
+    }
+}
+
+static void
+cmd_host_drain(struct ctl_context *ctx)
+{
+    const struct pvrec_host *host = hostnames_get_host(ctx, ctx->argv[1]);
+    const struct pvrec_port_binding *b = NULL;
+
+    if (!host) {
+        return;
+    }
+    set_drain(host, true);
+    PVREC_PORT_BINDING_FOR_EACH (b, ctx->idl) {
+        const struct pvrec_port_binding *vm
+            = strcmp(b->host, host->name) ? NULL : find_moved_vm(b);
+
+        if (vm && find_old_agent(b, vm)) {
+            warnings_add("%s, the NVMe gateway of port %s, keeps its paths, "
+                         "because the agent of host %s is too old to hand "
+                         "them over; upgrade it, or run \"nvme reset\" in the "
+                         "guest", b->port, vm->port, find_old_agent(b, vm));
+        }
+    }
+}
+
+static void
+cmd_host_undrain(struct ctl_context *ctx)
+{
+    const struct pvrec_host *host = hostnames_get_host(ctx, ctx->argv[1]);
+
+    if (host) {
+        set_drain(host, false);
+    }
+}
+
+static char *
+describe_paths(const struct pvrec_host *host,
+               const struct pvrec_port_binding *gateway,
+               const struct pvrec_port_binding *vm)
+{
+    const char *old = find_old_agent(gateway, vm);
+    char *why = old ? xasprintf("the agent of host %s is too old to hand them "
+                                "over; upgrade it", old)
+                : !host->drain ? xstrdup("\"host-drain\" hands them over")
+                : xstrdup(smap_get_def(&vm->options, GATEWAY_KEY_HANDOVER,
+                                       "their handover is about to begin"));
+    char *text = xasprintf("port %s still has NVMe paths through it: %s",
+                           vm->port, why);
+
+    free(why);
+    return text;
+}
+
+static bool
+is_in_use(const struct pvrec_port_binding *b)
+{
+    const struct pvrec_host_private *report = pvctl_host_private_find(b->host);
+
+    for (size_t i = 0; b->up && report && i < report->n_ports_in_use; i++) {
+        if (!strcmp(report->ports_in_use[i], b->port)) {
+            return !smap_get(&b->options, GATEWAY_KEY_FOR);
+        }
+    }
+    return false;
+}
+
+static void
+find_obstacles(const struct ctl_context *ctx, const struct pvrec_host *host,
+               struct svec *obstacles)
+{
+    const struct pvrec_port_binding *b = NULL;
+
+    if (!pvctl_host_alive(host->name)) {
+        svec_add(obstacles, "its agent does not answer, so its ports may be "
+                 "in use; start the agent");
+        return;
+    }
+    if (!smap_get(&host->features, "ports-in-use")) {
+        svec_add(obstacles, "its agent is too old to tell which ports are in "
+                 "use; upgrade it");
+    }
+    PVREC_PORT_BINDING_FOR_EACH (b, ctx->idl) {
+        if (strcmp(b->host, host->name) != 0) {
+            continue;
+        }
+        if (is_in_use(b)) {
+            svec_add_nocopy(obstacles, xasprintf(
+                "port %s is in use; migrate or stop its VM or programs",
+                b->port));
+        } else if (find_moved_vm(b)) {
+            svec_add_nocopy(obstacles,
+                            describe_paths(host, b, find_moved_vm(b)));
+        }
+    }
+}
+
+static void
+cmd_host_ok_to_stop(struct ctl_context *ctx)
+{
+    const struct pvrec_host *host = hostnames_get_host(ctx, ctx->argv[1]);
+    struct svec obstacles = SVEC_EMPTY_INITIALIZER;
+
+    if (!host) {
+        return;
+    }
+    find_obstacles(ctx, host, &obstacles);
+    svec_sort_unique(&obstacles);
+    if (obstacles.n) {
+        char *list = svec_join(&obstacles, ".  ", "");
+
+        ctl_error(ctx, "host %s may not go down yet: %s", host->name, list);
+        free(list);
+    } else {
+        ds_put_format(&ctx->output, "No VM or program depends on host %s.\n",
+                      ctx->argv[1]);
+    }
+    svec_destroy(&obstacles);
+}
+
+const struct ctl_command_syntax drain_commands[] = {
+    { "host-drain", 1, 1, "HOST", pre_drain, cmd_host_drain, NULL, "", RW },
+    { "host-undrain", 1, 1, "HOST", pre_drain, cmd_host_undrain, NULL, "",
+      RW },
+    { "host-ok-to-stop", 1, 1, "HOST", pre_drain, cmd_host_ok_to_stop, NULL,
+      "", RO },
+    { NULL, 0, 0, NULL, NULL, NULL, NULL, NULL, RO },
+};

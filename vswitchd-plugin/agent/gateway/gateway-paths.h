@@ -1,0 +1,45 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#ifndef AGENT_GATEWAY_GATEWAY_PATHS_H
+#define AGENT_GATEWAY_GATEWAY_PATHS_H 1
+
+/* The NVMe paths that a gateway carries.
+ * ======================================
+ *
+ * A path is all links of a gateway to one subsystem at one address.  Hosts
+ * tell each other of paths by a word for each:
+ *
+ *     192.0.2.50/89abcdef01234567/live
+ *
+ * Place: gateways.c and handover.c.  No I/O and no clock.
+ *
+ * Trust: a status is a gateway's, and a text another host's. */
+
+#include <netinet/in.h>
+#include <stddef.h>
+#include <stdint.h>
+
+struct ds;
+struct gateway_status;
+
+enum gateway_path_state {
+    GATEWAY_PATH_ADMIN,         /* No I/O queue, as for discovery. */
+    GATEWAY_PATH_PARTIAL,       /* It may carry I/O, but is not complete. */
+    GATEWAY_PATH_LIVE,          /* It has an admin queue, and the array has
+                                 * accepted all of its I/O queues. */
+    GATEWAY_PATH_UNKNOWN,       /* Its gateway does not tell subsystems. */
+};
+
+struct gateway_path {
+    struct in6_addr array;
+    uint64_t subsystem;         /* As in struct gateway_link. */
+    enum gateway_path_state state;
+};
+
+size_t gateway_paths_find(const struct gateway_status *,
+                          struct gateway_path **);
+size_t gateway_paths_parse(const char *, struct gateway_path **);
+void gateway_path_format(const struct gateway_path *, struct ds *);
+
+#endif /* agent/gateway/gateway-paths.h */
