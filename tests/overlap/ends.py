@@ -10,6 +10,7 @@ import shutil
 import threading
 from pathlib import Path
 
+import nvme_array
 from commands import ctl, on, wait_for
 from played_qemu import Mover
 from played_vm import Vm
@@ -25,10 +26,10 @@ Counts = collections.namedtuple(
     'Counts', 'counter status posted done sends adds recvs got wrong')
 
 
-def add_port(name, *hosts):
+def add_port(switch, name, *hosts):
     """Returns the port's address."""
     address = f'10.9.0.{next(NUMBERS)}'
-    ctl(f'--wait=hosts port-add dvs0 {name} ip={address} '
+    ctl(f'--wait=hosts port-add {switch} {name} ip={address} '
         f'host={",".join(hosts)}')
     ctl('--wait=hosts sync')
     return address
@@ -46,9 +47,11 @@ def resources(pid):
 class End(Child):
     """A program on its own port.  Any thread may give it commands."""
 
+    switch = 'dvs0'
+
     def __init__(self, name, *hosts):
         self.name, self.host = name, hosts[0]
-        self.address = add_port(name, *hosts)
+        self.address = add_port(self.switch, name, *hosts)
         self.lock = threading.RLock()
 
     def launch(self, *argv):
@@ -105,6 +108,41 @@ class Guest(End):
     def pids(self):
         return [wait_for('a worker', self.device.worker),
                 self.device.device.pid]
+
+
+class UsesArray:
+    """Makes a guest of the role "multipath" use the array of two_fabrics().
+
+    Its switch is its own, because made-up adapters carry no other QPs."""
+
+    switch = 'san'
+    disk_file = Path('array.disk')
+
+    def start_io(self):
+        ctl(f'--wait=hosts port-set san {self.name} max-rate=4M')
+        for address in nvme_array.PATHS:
+            self.ask('add to=' + address)
+        self.ask('io n=8 size=131072')
+        self.ask('start size=8192 depth=2')
+
+    def check_io(self):
+        """All paths are back, and at no time was there none."""
+        def goes_on():
+            now = self.ask('status')
+            assert now['fewest'], now
+            return now['done'] > done + 2 and now['live'] == 4
+
+        done = self.ask('status')['done']
+        wait_for('I/O on all paths to the array', goes_on)
+
+    def end_io(self):
+        self.ask('stop')
+        assert self.disk() == self.disk_file.read_bytes()
+
+
+class Database(UsesArray, Guest):
+    def __init__(self, name, hosts):
+        super().__init__(name, hosts, 'vm-nvme', 'multipath')
 
 
 class Pair:

@@ -1,13 +1,14 @@
 # SPDX-License-Identifier: Apache-2.0
 # Copyright (c) 2026 The ovs-pvrdma authors.
-"""The events of a round.  Each undoes itself, and none but crash() may cost a
-connection.  A feature that brings a new event adds it here.
+"""The events of a round.  Each undoes itself, and none but crash() and
+gateways() may cost a connection.  A feature that brings a new event adds it.
 
 An event takes the bed and its drawn arguments, and may return a remark.  Two
 events that use the same thing do not share a round.
 """
 import collections
 import contextlib
+import json
 import os
 import signal
 import subprocess
@@ -20,7 +21,7 @@ import versions
 from commands import attempt, on, scaled, try_ctl, vsctl, wait_for
 
 STEPS = 'begun', 'paused', 'saved', 'loaded', 'runs'
-MOVERS = 'va', 'vb', 'vi'
+MOVERS = 'va', 'vb', 'vi', 'vd'
 LONGEST_OUTAGE_S = 4
 
 Event = collections.namedtuple('Event', 'function weight uses choices')
@@ -198,6 +199,26 @@ def nvme(bed, seconds):
     bed.ends['vi'].ask('start n=0 op=mix size=16384 depth=2 timeout=60')
     time.sleep(seconds)
     bed.ends['vi'].ask('stop')
+
+
+def find_gateways(host):
+    """Returns the pids of those on 'host', if its agent answers."""
+    ports = json.loads(versions.agent(host, 'pvrdma/show', '--format=json')
+                       or '[]')
+    return [session['pid'] for port in ports if port.get('gateway_for')
+            for session in port['sessions']]
+
+
+@event(4, 'gateways', ('replace', 'replace', 'kill'))
+def gateways(bed, how):
+    """Either leaves the VM vd a path to its array."""
+    for host in bed.new_hosts:
+        if how == 'replace':
+            versions.agent(host, 'pvrdma/replace-gateways')
+        elif pids := find_gateways(host):
+            with contextlib.suppress(ProcessLookupError):
+                os.kill(pids[0], signal.SIGKILL)
+            return
 
 
 @event(2, 'connect', ('pa', 'po'))

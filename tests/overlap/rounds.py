@@ -16,9 +16,11 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import events
+import nvme_array
 import versions
 from commands import ctl, on, scaled, wait_for
-from ends import PROGRAMS, RC, SRQ, UD, Guest, Pair, Process, resources
+from ends import (PROGRAMS, RC, SRQ, UD, Database, Guest, Pair, Process,
+                  resources)
 
 # The RC pairs of each link.  Names begin with p for a process, and v for a VM.
 # po has the last release's library, on a host with that release's agent.
@@ -56,14 +58,16 @@ class Bed:
         versions.check_agent(self.old_host, self.version_of(self.old_host))
         ctl('--wait=hosts', 'switch-add', 'dvs0', '--', 'switch-add-host',
             'dvs0', *self.hosts)
+        nvme_array.admit(Database.switch, self.new_hosts)
         self.ends = {end.name: end for end in (
             *(Process(name, host, self.version_of(host)) for name, host
               in (('pa', a), ('pb', c), ('po', self.old_host))),
             Guest('va', (a, b, c)), Guest('vb', (b, c, a)),
             Guest('vi', (c, a, b), 'vm-nvme', 'initiator'),
-            Guest('vt', (b,), 'vm-nvme', 'target'))}
+            Guest('vt', (b,), 'vm-nvme', 'target'), Database('vd', (a, c, b)))}
         self.idle_agents = self.agents_resources()
         self.ends['vi'].ask('connect to=' + self.ends['vt'].address)
+        self.ends['vd'].start_io()
         self.listener = self.start_cm('pb', 'listening', 'accept', '100000')
         self.holder = self.start_cm('pa', 'echo ok', 'hold')
         self.pairs = {link: [] for link in LINKS}
@@ -170,6 +174,12 @@ class Bed:
         wait_for('an echo',
                  lambda: 'ok' in Path('hold.log').read_text()[size:])
 
+    def check_array(self):
+        wait_for('the handover', lambda: not any(
+            'to be replaced' in versions.agent(host, 'pvrdma/show')
+            for host in self.new_hosts))
+        self.ends['vd'].check_io()
+
     def play(self, round_):
         def run(start, name, *arguments):
             if start in self.steps:
@@ -195,9 +205,10 @@ class Bed:
                     or now[1] > before[name][1] + MORE_MIB]
 
         def leftovers():
-            """An agent stays connected to the other hosts, and a relay."""
+            """An agent stays connected to the other hosts, and a relay.  Two
+            sockets tell it the host's routes."""
             return leaks(self.idle_agents, self.agents_resources(),
-                         len(self.hosts)) + [
+                         len(self.hosts) + 2) + [
                 f'{host} has a channel' for host in self.hosts
                 if 'channel ' in versions.agent(host, 'pvrdma/channels')]
 
@@ -205,6 +216,7 @@ class Bed:
             pair.tell('run', 0)
         findings = self.check('end', is_last=True)
         assert self.ends['vi'].disk() == self.ends['vt'].disk()
+        self.ends['vd'].end_io()
         findings += leaks(first_resources, self.ends_resources(),
                           MORE_DESCRIPTORS)
         self.totals['requests'] = sum(map(Pair.n_requests, self.all_pairs()))
@@ -212,6 +224,7 @@ class Bed:
         self.listener.kill()
         for end in self.ends.values():
             end.kill_guest()
+        events.gateways(self, 'replace')        # They would idle for a minute.
         with contextlib.suppress(AssertionError):
             wait_for('the agents', lambda: not leftovers(), 20)
         return findings + leftovers()
@@ -270,7 +283,7 @@ def choose_rounds(bed, options):
         yield options.play or draw(bed, dice, options.events)
 
 
-def main(options):
+def play_all(options):
     bed = Bed(options.seed, options.qps)
     for name, host in (place.split('@') for place in options.places):
         if bed.ends[name].host != host:
@@ -287,6 +300,7 @@ def main(options):
                 say('  FOUND', finding)
                 findings.append(f'round {n}: {finding}')
             bed.check_rdma_cm()
+            bed.check_array()
             bed.totals['rounds'] += 1
     except Exception:
         bed.dump('error', ())
@@ -296,3 +310,9 @@ def main(options):
     say(', '.join(f'{n} {what}' for what, n in sorted(bed.totals.items())))
     print(*findings or ['no finding'], sep='\n')
     return int(bool(findings))
+
+
+def main(options):
+    with nvme_array.two_fabrics(Bed.hosts) as array:
+        array.start(Database.disk_file)
+        return play_all(options)

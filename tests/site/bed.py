@@ -15,7 +15,7 @@ from pathlib import Path
 import versions
 from commands import attempt, ctl, on, scaled, vsctl, wait_for
 from ctl import howto_blocks
-from ends import PROGRAMS, RC, End, Pair
+from ends import PROGRAMS, RC, End, Pair, UsesArray
 from played_qemu import Mover
 from played_vm import Vm
 
@@ -49,6 +49,13 @@ def holder_of(port):
     """Returns the id of the host on which 'port' is up."""
     return next((row[3] for row in json.loads(ctl('--format=json port-list'))[
         'data'] if row[1] == port and row[4] == 'up'), None)
+
+
+def failures(report):
+    """Returns the doctor's, but for those that the made-up adapters cause."""
+    assert 'ok ' in report, report
+    return [line for line in re.findall('FAIL.*', report)
+            if not re.search('/dev/infiniband|fake[01]', line)]
 
 
 def install(host, version):
@@ -100,10 +107,13 @@ class Pod(End):
 class Guest(End):
     """Has a device only where it runs, as under libvirt's hook."""
 
+    program = ['vm-many']
+
     def __init__(self, name, host, *others):
         super().__init__(name, id_of(host), *others)
         self.host, self.device = host, self.start_device(host)
-        self.launch(PROGRAMS / 'vm-many', self.device.socket, self.address)
+        self.launch(PROGRAMS / self.program[0], *self.program[1:],
+                    self.device.socket, self.address)
         self.qemu = Mover(self.ask, self.device.socket, None)
 
     def start_device(self, host):
@@ -117,6 +127,10 @@ class Guest(End):
         wait_for('the port', lambda: holder_of(self.name) == id_of(host))
         source.terminate()
         assert not source.wait()
+
+
+class Database(UsesArray, Guest):
+    program = ['vm-nvme', 'multipath']
 
 
 class Site:
@@ -182,6 +196,8 @@ class Site:
 
         before = {} if has_ended else self.look()
         wait_for('the traffic', goes_on, pause_s=GAP_MS / 1000)
+        if not has_ended:
+            self.vms['db'].check_io()
 
     def check(self):
         self.check_traffic()
@@ -190,8 +206,8 @@ class Site:
                 assert attempt('ovsdb-client', '--timeout=30', 'list-dbs',
                                f'tcp:10.1.0.{n}:{port}').returncode == 1
         for host in self.hosts:
-            wait_for('the doctor on ' + host, lambda host=host: not attempt(
-                'pvrdma-ctl', 'doctor', host=host).returncode, 30, pause_s=0.5)
+            wait_for('the doctor on ' + host, lambda host=host: not failures(
+                on(host, 'pvrdma-ctl', 'doctor', check=False)), 30, pause_s=0.5)
 
     def dump(self):
         for host in self.hosts:

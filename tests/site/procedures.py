@@ -7,9 +7,10 @@ import re
 import shutil
 import time
 
+import nvme_array
 import versions
-from bed import (AGENT, NEW, SANDBOX, SERVERS, Guest, Pod, holder_of, id_of,
-                 install, install_anew, sh)
+from bed import (AGENT, NEW, SANDBOX, SERVERS, Database, Guest, Pod, failures,
+                 holder_of, id_of, install, install_anew, sh)
 from commands import attempt, ctl, on, stopped, vsctl, wait_for
 from far import kill
 
@@ -30,6 +31,17 @@ def restart_server(site, host):
     enable(site, host)
 
 
+def is_release_7():
+    return ' 0.7.0' in sh('h1', 'pvrdma-ctl --version')
+
+
+def await_handover(site, n_losses):
+    wait_for('the handover',
+             lambda: site.vms['db'].ask('status')['losses'] == n_losses
+             and 'to be replaced' not in versions.agent('h1', 'pvrdma/show'))
+    site.check_traffic()
+
+
 @procedure
 def founding(site):
     """three hosts and servers are set up with keys"""
@@ -44,6 +56,9 @@ def founding(site):
     for i, end in enumerate(ends):
         for other in ends[:i]:
             site.connect(end, other)
+    nvme_array.admit(Database.switch, [id_of('h1'), id_of('h2')])
+    site.vms['db'] = Database('db', 'h1', id_of('h2'))
+    site.vms['db'].start_io()
 
 
 @procedure
@@ -59,6 +74,11 @@ def upgrade(site):
         ctl('sync')
         site.check_traffic()
     site.type('upgrading', 'convert', 'h2')
+    if not is_release_7():
+        site.type('upgrading', 'replace-gateways --end', 'h1')
+        await_handover(site, 4)
+        site.type('upgrading', 'replace-gateways$', 'h1')
+        await_handover(site, 8)
 
     # A renewal of the certificates needs the same restarts.
     site.type('cluster', 'keys h1 h2 h3', 'h1')
@@ -95,7 +115,7 @@ def recover(site, number, *edits):
     # Release 0.7.0 would fail for the loss of its keys first.
     keys = [('start', 'start --private-key=/etc/pvrdma/key.pem --certificate='
              '/etc/pvrdma/cert.pem --ca-cert=/etc/pvrdma/ca.pem')
-            ] * (' 0.7.0' in sh('h1', 'pvrdma-ctl --version'))
+            ] * is_release_7()
     site.type('backup', 'pvrdma-cluster.lost')
     with stopped(versions.pid_of(late, AGENT)):
         site.type('backup', '--schema', edits=[*edits, *keys])
@@ -139,6 +159,10 @@ def by_file(site):
     recover(site, 2, ('--schema=rows.db', ''))
     versions.restart('h3', AGENT, NEW)
     await_agent('h3')
+    if site.is_long:            # Beyond the agents' grace period.
+        time.sleep(35)
+        versions.restart('h1', AGENT, NEW)
+        await_agent('h1')
     site.check_traffic()
     site.type('backup', '^pvrdma-ctl apply')
     assert ctl('export') == before
@@ -225,12 +249,19 @@ def maintenance(site):
     site.read('maintenance', 'pvrdma-vm@vm1')   # migrate() starts the device.
     follow('doctor vm1')
     virsh('h2')
+    site.vms['db'].migrate('h2')
     for host in 'h1', 'h2':
         vsctl('--no-wait add-port dvs0 both -- set Interface both type=pvrdma',
               host=host)
         expect(both='h1')
     follow('host-drain')
     expect(vm1='h2', app1='h2', both='h2')
+
+    # Other VMs and the pods stay on h1, so the answer stays no.
+    wait_for('the handover', lambda: 'port db' not in site.type(
+        'maintenance', 'ok-to-stop', edits=[('^', '! ')]))
+    site.check_traffic()
+    assert site.vms['db'].ask('status')['losses'] == 12
 
     versions.stop('h1', AGENT)
     sh('h1', 'pvrdma-cluster stop')
@@ -239,7 +270,7 @@ def maintenance(site):
     enable(site, 'h1')
     versions.start('h1', AGENT, NEW)
     ctl('sync')
-    failure, = re.findall('FAIL.*', site.type(
+    failure, = failures(site.type(
         'maintenance', 'doctor$', edits=[('^', '! ')]))
     assert re.search('both is down.* this host is drained', failure), failure
     follow('host-undrain')
@@ -288,6 +319,9 @@ def accounts(site):
         pair.tell('run', 0)
     site.check_traffic(has_ended=True)
     site.pairs.clear()
+    assert site.vms['db'].ask('status')['losses'] == 12
+    site.vms['db'].end_io()
+    site.vms['db'].ask('start')
 
     # join.py types the lab, and ctl-file.py applies the file.
     for pattern in '--no-keys', '^pvrdma-definition':
