@@ -234,6 +234,7 @@ GUESTS = \
 	tests/guests/memory.py \
 	tests/guests/native_cm.py \
 	tests/guests/natives.py \
+	tests/guests/moved_gateway.py \
 	tests/guests/nested.py \
 	tests/guests/nested_pair.py \
 	tests/guests/nested_vm.py \
@@ -263,6 +264,7 @@ GUESTS = \
 	tests/vms/doorbells.py \
 	tests/vms/faults.py \
 	tests/vms/hard_moves.py \
+	tests/vms/fabrics.py \
 	tests/vms/managed.py \
 	tests/vms/managed_moves.py \
 	tests/vms/moves.py \

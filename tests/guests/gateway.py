@@ -61,10 +61,10 @@ def test_gateway(bed):
         storage.compare_disks(array, guest)
         want(storage.registrations(host) == n_regions, 'I/O has registered')
 
-        # Each array has only the keys of its own protection domain.
+        # The queues to one address share a protection domain.
         qps = re.findall(r'lqpn (\d+) .*pdn (\d+) .*ovs-pvrdma-nvme',
                          host.run('rdma resource show qp'))
-        want(len({pd for _, pd in qps}) == 2, str(qps))
+        want(len(qps) == 2 and qps[0][1] == qps[1][1], str(qps))
         want_in(f'port {guest.port} qp',
                 host.run(on_host('ovs-appctl pvrdma/find-qp ' + qps[0][0])))
 
@@ -112,6 +112,19 @@ def test_gateway_faults(bed):
         storage.wait_no_queues(array)
 
 
+@case('gateway-moved', 'a moved VM reaches its gateway by the adapters', 3,
+      before='third')
+def test_gateway_moved(bed):
+    """Both hosts are on m1, since a played guest keeps its RAM."""
+    with admitted(bed) as (host, array):
+        print(host.run(
+            'cd $(mktemp -d) && ulimit -l unlimited && PVRDMA_PROGDIR='
+            f'{bed.build}/tests {bed.build}/utilities/pvrdma-sandbox --hosts 2 '
+            '--bare --network loopback --trust vm-user -- python3 '
+            f'{bed.source}/tests/guests/moved_gateway.py {array.address} '
+            + nvmet.NQN, 900))
+
+
 @contextlib.contextmanager
 def second_address(array):
     port = nvmet.PORT[:-1] + '2'
@@ -149,6 +162,9 @@ def use_both_paths(vm, array):
     shown = vm.host.run(on_host('ovs-appctl pvrdma/show ' + vm.port))
     for address in array.address, SECOND:
         want_in(f'queue 2 to {address} port', shown)
+    domains = re.findall(r'pdn (\d+) .*ovs-pvrdma-nvme',
+                         vm.host.run('rdma resource show qp'))
+    want(len(set(domains)) == 2, f'two addresses have the domains {domains}')
     nested.compare(guest, array, 4, 8)
     nested.compare(guest, array, 1024, 1)
 

@@ -17,18 +17,26 @@ from .device_load import Load, Work
 from .switch import Port
 
 PATH = 'gateway'
-DEFAULT_TESTS = ('read-4k-1x1', 'read-4k-1x8', 'read-128k-1x4',
-                 'write-128k-1x4')
+DEFAULT_TESTS = ('read-4k-1x1', 'read-4k-1x8', 'read-4k-1x32',
+                 'read-128k-1x4', 'read-128k-1x32', 'write-128k-1x4',
+                 'write-128k-1x32')
 WAYS = ('by gateway', 'by roce')
 MTU_4096 = 5
-MAX_DEPTH, MAX_SIZE, MAX_BYTES = 8, 128 << 10, 512 << 10        # Of vm-nvme.
+MAX_DEPTH, MAX_SIZE = 64, 128 << 10     # Of vm-nvme.
+
+# Its target's queues have 16 entries, so deep work by roce takes several.
+DEEP_QUEUES = {'by gateway': 'queue=128', 'by roce': 'queues=7 queue=16'}
 
 
 def check_work(work: Work) -> None:
-    if work.queues > 1 or work.depth > MAX_DEPTH or work.size > MAX_SIZE \
-            or work.depth * work.size > MAX_BYTES:
+    if work.queues > 1 or work.depth > MAX_DEPTH or work.size > MAX_SIZE:
         raise Failure(f'"{work}" is out of range for path {PATH}; give one '
-                      'queue, with at most 8 I/Os of 128k and 512k in all')
+                      f'queue, with at most {MAX_DEPTH} I/Os of 128k')
+
+
+def is_deep(work: Work) -> bool:
+    """Is it too much for the role "initiator" of vm-nvme?"""
+    return work.depth > 8 or work.depth * work.size > 512 << 10
 
 
 @contextlib.contextmanager
@@ -98,12 +106,14 @@ class Site(contextlib.ExitStack):
     @contextlib.contextmanager
     def start(self, way: str, work: Work) -> Iterator[Load]:
         with contextlib.ExitStack() as stack:
-            guest = self.boot(stack, self.near, 'initiator', work)
+            guest = self.boot(stack, self.near, 'multipath' if is_deep(work)
+                              else 'initiator', work)
+            connect = 'add ' + DEEP_QUEUES[way] if is_deep(work) else 'connect'
             if way == 'by roce':
                 self.boot(stack, self.far, 'target', work)
-                guest.ask(f'connect to={self.far.ip} mtu={MTU_4096}')
+                guest.ask(f'{connect} to={self.far.ip} mtu={MTU_4096}')
             else:
-                guest.ask(f'connect to={fabric.ARRAYS[0]}')
+                guest.ask(f'{connect} to={fabric.ARRAYS[0]}')
                 port = Port(self.near.state()['gateways'][0]['name'], 0, 'h1')
                 guest.pids.append(port.state()['sessions'][0]['pid'])
             yield guest

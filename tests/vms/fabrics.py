@@ -1,0 +1,152 @@
+# SPDX-License-Identifier: Apache-2.0
+# Copyright (c) 2026 The ovs-pvrdma authors.
+"""A stock guest with four paths over two fabrics, while its host is emptied.
+
+The adapters are made up.  The array is the NVMe target of a second guest, on
+the switch that stands for their network."""
+import contextlib
+import dataclasses
+import os
+import signal
+
+import moves
+import nvme_array
+from bed import GUEST_PORTS, end_daemon, need_namespaces
+from commands import appctl, ctl, on, try_ctl, vsctl
+from machines import migration, spawn, wait_for, workloads
+from machines.guest import Guest
+from machines.switch import Port
+from machines.workloads import DISK, NQN, NVMET
+from nvme_array import NETS, PATHS
+from runner import case, want
+
+HOSTS = 'h1', 'h2'
+UPLINKS = [(host, f'fake{n}') for host in HOSTS for n in range(len(NETS))]
+STRANGER = NETS[0] + '.99'      # An address that is not admitted.
+
+
+@dataclasses.dataclass
+class ArrayPort(Port):
+    there: tuple = ()
+    ip = PATHS[0]
+
+    def on_host(self, *command):
+        return [*self.there, *command]
+
+
+def restart_agents(bed):
+    for name in 'ac':
+        script = end_daemon(GUEST_PORTS[name], 'ovs-pvrdmad', signal.SIGTERM)
+        spawn(['sh', script], bed.directory / f'agent-{name}.err')
+    ctl('--wait=hosts sync')
+
+
+@contextlib.contextmanager
+def fabrics(bed):
+    """Yields the words for a command on the arrays' switch."""
+    os.environ.update(PVRDMA_SYSFS=f'{bed.directory}/sysfs',
+                      PVRDMA_FABRIC=f'{bed.directory}/f')
+    try:
+        with nvme_array.two_fabrics(HOSTS) as array:
+            restart_agents(bed)
+            for host, name in UPLINKS:
+                vsctl(f'add-port dvs0 {name} -- set Interface {name} type=hca '
+                      f'options:device={name}', host=host)
+            for address in PATHS:
+                ctl(f'--wait=hosts native-add dvs0 {address} protocol=nvme')
+            yield array.there
+    finally:
+        for address in PATHS:
+            ctl('--if-exists native-del dvs0 ' + address)
+        for host, name in UPLINKS:
+            vsctl('--if-exists del-port ' + name, host=host)
+        del os.environ['PVRDMA_SYSFS'], os.environ['PVRDMA_FABRIC']
+        restart_agents(bed)
+
+
+def serve(array):
+    array.wait_ready()
+    workloads.serve_disk(array)
+    for n, address in enumerate(PATHS[1:], 2):
+        array.run(f'ip address add {address}/24 dev eth0')
+        array.wait_until('test $(cat /sys/class/infiniband/*/ports/1/gids/? '
+                         f'| grep -c :ffff:) = {n}')
+        array.run(f'mkdir {NVMET}/ports/{n}; cd {NVMET}/ports/{n}; '
+                  'echo ipv4 >addr_adrfam; echo rdma >addr_trtype; '
+                  f'echo {address} >addr_traddr; echo 4420 >addr_trsvcid; '
+                  f'ln -s {NVMET}/subsystems/{NQN} subsystems/')
+
+
+def connect(guest):
+    """An emulated machine may stand for longer than NVMe's default of 5 s."""
+    def command(address):
+        return (f'echo transport=rdma,traddr={address},trsvcid=4420,nqn={NQN},'
+                'keep_alive_tmo=60 >/dev/nvme-fabrics')
+
+    guest.wait_ready()
+    guest.run('modprobe nvme_rdma' + ''.join(
+        f'; ip route add {net}.0/24 dev eth0' for net in NETS))
+    for address in PATHS:
+        guest.run(command(address))
+    guest.wait_until('test $(ls -d /sys/block/nvme0c*n1 | wc -l) = 4')
+    guest.run('echo round-robin >$(echo /sys/class/nvme-subsystem/*/iopolicy)')
+
+    want(not guest.succeeds(command(STRANGER)), STRANGER + ' is reached')
+    said = appctl('pvrdma/history', host=guest.port.host)
+    want(STRANGER in said, 'the host does not tell of the refusal:\n' + said)
+
+
+def longest_gap(guest):
+    """Returns the most seconds between two reads since the last call."""
+    times = [float(line.split()[0]) for line in guest.run(
+        'cat /tmp/times; : >/tmp/times').splitlines()]
+    return max(b - a for a, b in zip(times, times[1:]))
+
+
+def empty_host(guest, traffic):
+    migration.move(guest, 'h1')
+    traffic.wait_rounds(1)
+    moves.want_unnoticed(guest)
+    ctl('host-drain h2')
+    try:
+        wait_for('the handover',
+                 lambda: not try_ctl('host-ok-to-stop h2').returncode)
+        on('', 'link-cut', 'h2')
+        guest.wait_until('test $(cat /sys/class/nvme/*/state '
+                         '| grep -c live) = 4')
+        traffic.wait_rounds(2)
+    finally:
+        on('', 'link-restore', 'h2')
+        ctl('--wait=hosts host-undrain h2')
+
+
+@case('fabrics', 'four paths to an array while the host is emptied')
+def four_paths(bed):
+    need_namespaces()
+    for name in 'abc':
+        bed.stop(name)
+    with fabrics(bed) as there, moves.traveller(bed) as guest:
+        array = Guest(bed.site, 'array', ArrayPort('array', 4, there=there))
+        bed.running['array'] = array, None
+        array.port.tool('ovs-vsctl', 'set', 'Interface', 'array',
+                        f'options:mac="{array.port.mac}"')
+        array.start_device()
+        array.start_qemu()
+        guest.start_qemu(guest.device_arguments('--migratable'))
+        serve(array)
+        connect(guest)
+
+        guest.run('dmesg -c >/dev/null')
+        traffic = workloads.Traffic(array, guest)
+        guest.start(f'while test ! -e /tmp/stop; do dd if={DISK} of=/dev/null '
+                    'bs=4k count=1 iflag=direct status=none; '
+                    'read -r t </proc/uptime; echo $t >>/tmp/times; done')
+        traffic.wait_rounds(3)
+        at_rest = longest_gap(guest)
+        empty_host(guest, traffic)
+        bed.notes.append(f'longest gap: {longest_gap(guest):.2f} s, and '
+                         f'{at_rest:.2f} s at rest')
+        traffic.finish()
+        said = guest.run('dmesg')
+        want(said.count('Successfully reconnected') == 4
+             and 'no usable path' not in said, said)
