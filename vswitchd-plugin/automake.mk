@@ -258,6 +258,7 @@ libpvrdma_agent_a_SOURCES = \
 	vswitchd-plugin/agent/path/array-sources.h \
 	vswitchd-plugin/agent/path/path-rules.c \
 	vswitchd-plugin/agent/path/path-rules.h \
+	vswitchd-plugin/agent/path/path-view.c \
 	vswitchd-plugin/agent/path/path.c \
 	vswitchd-plugin/agent/path/path.h \
 	vswitchd-plugin/agent/path/roce-peers.c \

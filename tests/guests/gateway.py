@@ -119,8 +119,8 @@ def test_gateway_moved(bed):
     with admitted(bed) as (host, array):
         print(host.run(
             'cd $(mktemp -d) && ulimit -l unlimited && PVRDMA_PROGDIR='
-            f'{bed.build}/tests {bed.build}/utilities/pvrdma-sandbox --hosts 2 '
-            '--bare --network loopback --trust vm-user -- python3 '
+            f'{bed.build}/tests {bed.build}/utilities/pvrdma-sandbox --bare '
+            '--hosts 2 --network loopback --trust vm-user -- python3 '
             f'{bed.source}/tests/guests/moved_gateway.py {array.address} '
             + nvmet.NQN, 900))
 

@@ -401,7 +401,7 @@ do_add(void)
         .n_queues = 1 + number_option("queues", 1),
         .size = number_option("queue", ADMIN_SIZE),
         .tos = number_option("tos", 0),
-        .data = { .controller = UINT16_MAX, .host = "nqn.2026-01.org.example" },
+        .data = { .controller = UINT16_MAX, .host = "nqn.2026-01.example" },
         .connect = { .id = CONNECT_ID, .memory = must_alloc(2 * PAGE) },
     };
     must(p->n_queues < 2 || p->n_queues > MAX_QUEUES || p->size > MAX_DEPTH
@@ -445,7 +445,8 @@ start_job(void)
     must(job.n_busy ? EBUSY : 0, "start");
     job = (struct job) {
         .reads = strcmp(op, "write") != 0, .writes = strcmp(op, "read") != 0,
-        .size = number_option("size", PAGE), .depth = number_option("depth", 4),
+        .size = number_option("size", PAGE),
+        .depth = number_option("depth", 4),
         .n_left = number_option("n", 0), .n_fewest = count_live(),
         .done_ms = vm_kernel_now_ms(),
     };

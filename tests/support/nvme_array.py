@@ -39,10 +39,12 @@ def add_adapter(number, address, hosts, vlan=0):
     """Gives the made-up device of the 'hosts' an address, with its prefix.
     Their namespaces get it too, so that they have true routes."""
     name = f'fake{number}'
-    netdev, port = name + f'.{vlan}' * bool(vlan), f'infiniband/{name}/ports/1/'
+    netdev = name + f'.{vlan}' * bool(vlan)
+    port = f'infiniband/{name}/ports/1/'
     gid = bytes(10) + b'\xff\xff' + ipaddress.ip_interface(address).ip.packed
     for file, text in {
-            f'infiniband_verbs/{name}/ibdev': name, f'net/{netdev}/mtu': '9000',
+            f'infiniband_verbs/{name}/ibdev': name,
+            f'net/{netdev}/mtu': '9000',
             f'../proc/net/vlan/{netdev}': f'{netdev} VID: {vlan}',
             port + 'link_layer': 'Ethernet', port + 'state': '4: ACTIVE',
             port + 'gid_attrs/types/1': 'RoCE v2',

@@ -44,7 +44,7 @@ struct pool_segment {
     uint32_t key;               /* The array's key to 'data'. */
 
     /* The pool's. */
-    uint32_t n_taken[2];        /* Pages, of the common part and the reserve. */
+    uint32_t n_taken[2];        /* Common pages, and those of the reserve. */
     bool was_used;              /* Since the last pool_age(). */
     bool taken[POOL_SEGMENT_PAGES];
 };

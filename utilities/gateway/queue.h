@@ -21,8 +21,8 @@
  * cut off passes nothing that the guest has given up meanwhile.
  *
  * A capsule is copied out of its receive, which is posted again at once.  So a
- * deep queue needs no more than QUEUE_RECEIVES().  In a longer burst the guest's
- * QP gets an RNR NAK, and repeats its capsule when a receive is posted.
+ * deep queue needs no more than QUEUE_RECEIVES().  In a longer burst the
+ * guest's QP gets an RNR NAK, and repeats its capsule later.
  *
  * Place: link.c posts the steps and reports their completions.  This module
  * has no I/O and no clock.
@@ -85,7 +85,7 @@ struct queue_config {
     uint8_t *messages;          /* For the array's QP. */
     struct pool *pool;
     void (*post)(void *aux, const struct queue_work *);
-    void (*wake)(void *aux);    /* Is to call queue_resume(); see pool_join(). */
+    void (*wake)(void *aux);    /* Calls queue_resume(); see pool_join(). */
     void *aux;
 };
 

@@ -67,7 +67,8 @@ class Guest(Load):
     def run(self, n: int, options: str = '') -> tuple[int, int]:
         started_ns = time.monotonic_ns()
         self.ask(f'io op={self.work.operation} size={self.work.size} '
-                 f'depth={self.work.depth} n={n} pages=scattered')
+                 f'depth={self.work.depth} n={n}'
+                 + ' pages=scattered' * (not is_deep(self.work)))
         return time.monotonic_ns() - started_ns, 0
 
 

@@ -79,8 +79,8 @@ choose(const struct svec *names, const char *uplink,
         return uplink;
     }
     for (size_t i = 0; i < names->n; i++) {
-        if (names->n == 1
-            || (options->has_address && has_address(names->names[i], options))) {
+        if (names->n == 1 || (options->has_address
+                              && has_address(names->names[i], options))) {
             return names->names[i];
         }
     }

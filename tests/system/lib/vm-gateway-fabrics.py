@@ -134,7 +134,7 @@ def test_apart():
 def test_drain():
     """The guest is slow to return, and both agents restart meanwhile."""
     with Guest(*PATHS) as guest, drained(guest):
-        old = [guest.gateway_pid('h1', uplink) for uplink in ('fake0', 'fake1')]
+        old = [guest.gateway_pid('h1', f'fake{n}') for n in (0, 1)]
         guest.run('retry on=0')
         warned('--wait=hosts host-drain h1')
         guest.expect(live=2)
@@ -184,7 +184,7 @@ def test_no_way_back():
 def test_replace():
     with Guest(*PATHS) as guest:
         guest.start_io()
-        old = [guest.gateway_pid('h1', uplink) for uplink in ('fake0', 'fake1')]
+        old = [guest.gateway_pid('h1', f'fake{n}') for n in (0, 1)]
         appctl('pvrdma/replace-gateways', guest.port)
         wait_for('the old gateways to end', lambda: all(map(ended, old)))
         guest.expect(losses=4, live=4, fewest=2)

@@ -91,12 +91,14 @@ test_array_sources(void)
         /* Another VLAN needs a route, and must not be another tenant's. */
         { 0, { { 1, OTHER, ROUTE(NONE) }, { 9, 0, ROUTE(NONE) } }, NONE, 0 },
         { 0, { { 1, 0, ROUTE(NONE) }, { 9, OTHER, ROUTE(24) } }, NONE, OTHER },
-        { 9, { { 1, OWN, ROUTE(25) }, { 9, OTHER, ROUTE(24) } }, OTHER, OTHER },
+        { 9, { { 1, OWN, ROUTE(25) }, { 9, OTHER, ROUTE(24) } },
+          OTHER, OTHER },
         { 0, { { 1, OWN, ROUTE(25) }, { 9, OTHER, ROUTE(24) } }, 7, 0 },
     };
 
     for (size_t i = 0; i < ARRAY_SIZE(cases); i++) {
-        const struct address *two = cases[i].two, swapped[] = { two[1], two[0] };
+        const struct address *two = cases[i].two;
+        const struct address swapped[] = { two[1], two[0] };
 
         CU_ASSERT_EQUAL(choose(two, cases[i].wire_vlan, cases[i].also_on),
                         cases[i].best);

@@ -40,7 +40,8 @@ take_sent(const uint8_t c[64])
     while (at < end && memcmp(&at->command[2], &c[2], 2) != 0) {
         at++;
     }
-    FUZZ_CHECK(at < end && (!bed.next_number || at->number == bed.next_number));
+    FUZZ_CHECK(at < end
+               && (!bed.next_number || at->number == bed.next_number));
 
     const struct bed_sent sent = *at;
     bool is_fused = at + 1 < end && at[1].number == sent.number + 1
@@ -202,7 +203,8 @@ bed_run_guest(void)
         return false;
     }
     if (work->step == QUEUE_STORE) {
-        check_marks(work->payload, work->payload_size, work->command->id, true);
+        check_marks(work->payload, work->payload_size, work->command->id,
+                    true);
         bed.n_stored++;
         return true;
     }

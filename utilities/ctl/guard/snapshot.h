@@ -54,7 +54,7 @@ struct port_state {
     bool realised;              /* Did 'holder' create it from a definition? */
     bool native_ids;            /* Is it in native mode there? */
     bool has_tap;               /* Can its VM take path roce there? */
-    char *gateway_for;          /* The port whose NVMe gateway it is, if any. */
+    char *gateway_for;          /* Whose NVMe gateway it is, or NULL. */
     char *gateway_uplink;       /* That gateway's; NULL if it may use all. */
     bool has_gateway;           /* Is a gateway of it in use, on any host? */
     int bound_vlan;             /* Its VLAN there. */

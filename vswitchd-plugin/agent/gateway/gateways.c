@@ -320,7 +320,9 @@ is_database_unread(void)
 static bool
 awaits_arrays(struct gateway *g)
 {
-    g->awaits_arrays = !path_admits_natives(registry_get_view(), &g->port->path)
+    const struct path_view *view = registry_get_view();
+
+    g->awaits_arrays = !path_admits_natives(view, &g->port->path)
                        && (grace_period_is_open()
                            || (g->awaits_arrays && last_policy_inherits()));
     return g->awaits_arrays;

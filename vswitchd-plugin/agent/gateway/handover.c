@@ -337,7 +337,8 @@ run_replace(struct unixctl_conn *conn, int argc, const char *argv[],
         unixctl_command_reply_error(conn, text);
     } else {
         text = xasprintf("gateways to be replaced: %"PRIuSIZE"; pvrdma/show "
-                         "has the progress", gateways_retire(only, retirement));
+                         "has the progress",
+                         gateways_retire(only, retirement));
         appctl_reply(conn, text);
     }
     free(text);

@@ -180,7 +180,8 @@ format_gateway(struct ds *ds, const struct json *json)
     }
     ds_put_format(ds, ", %"PRId64" MiB pinned%s\n",
                   json_integer(get(json, "pinned_bytes")) >> 20,
-                  json_boolean(get(json, "retires")) ? ", to be replaced" : "");
+                  json_boolean(get(json, "retires")) ? ", to be replaced"
+                                                     : "");
     for (size_t i = 0; i < json_array_size(queues); i++) {
         const struct json *q = json_array_at(queues, i);
 
