@@ -133,9 +133,8 @@ def bytes_in(guest, size, seconds):
     return (n_done() - first) * size, time.monotonic() - start
 
 
-def check_throttle(guest):
+def check_throttle(guest, is_lifted):
     size, depth = 128 << 10, 4
-    guest.run(f'io op=write n={depth} size={size}')
     log = guest.qemu.source.begin_log()
 
     def rates():
@@ -143,10 +142,9 @@ def check_throttle(guest):
                 re.findall(r'slowing them to (\d+) MiB/s', guest.log())]
 
     def end_pass():
-        """The two shapes fill more than 1 MiB of the guest's buffers."""
-        guest.run(f'io op=read n=32 size={size} depth={depth} skew=512')
-        guest.run(f'io op=read n=64 size={size // 2} depth={depth * 2} '
-                  'skew=512')
+        """No pass is shorter than the one before, as if QEMU had as much to
+        copy in each."""
+        guest.run(f'io op=read n=48 size={size} depth=48')
         time.sleep(0.2)
         log[:] = bytes(len(log))
         return rates()
@@ -160,16 +158,23 @@ def check_throttle(guest):
     rate = rates()[-1]
     assert not exceeds_rate()
     guest.wait_for_io()
-    guest.qemu.source.end_log()
+    if is_lifted:
+        guest.run('stop')
+        wait_for('the end of the throttle',
+                 lambda: end_pass() and 'full rate again' in guest.log())
+        guest.run(f'start op=read n=0 size={size} depth={depth}')
+    else:
+        guest.qemu.source.end_log()
     wait_for('the full rate', exceeds_rate)
     guest.run('stop')
 
 
 def test_heavy_writes():
     for hosts in ('h1', 'h2'), ('h2', 'h1'):
-        with migration.pair(target_hosts=hosts) as (guest, target):
-            guest.connect(target)
-            check_throttle(guest)
+        with migration.pair(target_hosts=hosts, role='multipath') as (
+                guest, target):
+            guest.run(f'add to={target.address} queues=7 queue=16')
+            check_throttle(guest, is_lifted=hosts[0] == 'h1')
 
 
 def serves_while_it_waits(guest):

@@ -87,11 +87,10 @@ class Traveller(Vm):
 
 
 @contextlib.contextmanager
-def pair(*options, target_hosts=('h2', 'h3'), by_hand=False):
+def pair(*options, target_hosts=('h2', 'h3'), by_hand=False, role='initiator'):
     with Traveller('target', *target_hosts, *options,
                    by_hand=by_hand) as target, \
-            Traveller('initiator', 'h1', 'h2', *options,
-                      by_hand=by_hand) as guest:
+            Traveller(role, 'h1', 'h2', *options, by_hand=by_hand) as guest:
         yield guest, target
 
 

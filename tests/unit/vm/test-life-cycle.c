@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "frontend/vm/life/life-cycle.h"
 #include "frontend/vm/migration/throttle.h"
@@ -137,32 +138,73 @@ test_each_refusal_has_words(void)
     }
 }
 
-static void
-test_throttle_halves_while_passes_do_not_shrink(void)
-{
-    struct throttle b = { .rate = 0 };
+/* A migration of 64 GiB, at 256 MiB a second.  Peers write that fast too, into
+ * a 'buffer' of bytes that they use again and again.  The vCPUs write a share
+ * of what the link carries, which auto-converge may lower. */
+struct course {
+    uint64_t buffer;
+    double vcpu_share, auto_converge;
 
-    CU_ASSERT(!throttle_end_pass(&b, 1024 * MIB, 20 * SECOND_NS));
-    CU_ASSERT(throttle_end_pass(&b, 1024 * MIB, SECOND_NS));
-    CU_ASSERT_EQUAL(b.rate, 512 * MIB);
-    CU_ASSERT(!throttle_end_pass(&b, 512 * MIB, SECOND_NS));
-    for (uint64_t rate = 256; rate >= 64; rate /= 2) {
-        CU_ASSERT(throttle_end_pass(&b, 512 * MIB, SECOND_NS));
-        CU_ASSERT_EQUAL(b.rate, rate * MIB);
+    /* Results. */
+    int n_passes;               /* MAX_PASSES: it does not converge. */
+    int n_slowed;               /* Passes with a limit. */
+};
+
+enum { MAX_PASSES = 200 };
+
+static struct course
+migrate(struct course c)
+{
+    const double link = 256 * MIB, downtime_s = 0.3;
+    struct throttle t = { .rate = 0 };
+
+    for (double s = 256; s > downtime_s && c.n_passes < MAX_PASSES;
+         c.n_passes++) {
+        double rate = t.rate ? MIN((double) t.rate, link) : link;
+        double size = MIN(rate * s, (double) c.buffer);
+
+        c.n_slowed += t.rate != 0;
+        throttle_end_pass(&t, (uint64_t) size, (uint64_t) (s * SECOND_NS));
+        s = MIN(size / link + c.vcpu_share * s, 256);
+        c.vcpu_share = MAX(c.vcpu_share - c.auto_converge, 0);
     }
-    CU_ASSERT(!throttle_end_pass(&b, 512 * MIB, SECOND_NS));
+    return c;
 }
 
 static void
-test_throttle_spares_light_traffic(void)
+test_throttle_spares_what_converges(void)
 {
-    struct throttle b = { .rate = 0 };
+    for (uint64_t buffer = MIB / 2; buffer <= 16 * MIB; buffer *= 2) {
+        struct course c = migrate((struct course) { buffer, 0.5, 0, 0, 0 });
 
-    for (int i = 0; i < 10; i++) {
-        CU_ASSERT(!throttle_end_pass(&b, MIB / 2, SECOND_NS));
+        CU_ASSERT(c.n_passes < 15 && !c.n_slowed);
     }
-    CU_ASSERT(throttle_end_pass(&b, 2 * MIB, SECOND_NS));
-    CU_ASSERT_EQUAL(b.rate, 4 * MIB);
+}
+
+static void
+test_throttle_helps_where_it_can(void)
+{
+    for (uint64_t buffer = 256 * MIB; buffer <= 16384 * MIB; buffer *= 4) {
+        CU_ASSERT(migrate((struct course) { buffer, 0, 0, 0, 0 }).n_passes
+                  < 20);
+        CU_ASSERT(migrate((struct course) { buffer, 0.6, 0, 0, 0 }).n_passes
+                  < 40);
+
+        /* At first the vCPUs alone keep it from converging. */
+        CU_ASSERT(migrate((struct course) { buffer, 2, 0.05, 0, 0 }).n_passes
+                  < 100);
+    }
+}
+
+static void
+test_throttle_ends_where_it_cannot(void)
+{
+    struct course large = migrate((struct course) { 4096 * MIB, 1, 0, 0, 0 });
+    struct course small = migrate((struct course) { 64 * MIB, 1, 0, 0, 0 });
+
+    CU_ASSERT(large.n_passes == MAX_PASSES && large.n_slowed
+              && large.n_slowed <= MAX_PASSES / 10);
+    CU_ASSERT(small.n_passes == MAX_PASSES && !small.n_slowed);
 }
 
 int
@@ -178,7 +220,8 @@ main(void)
     CU_ADD_TEST(suite, test_no_write_escapes_a_save);
     CU_ADD_TEST(suite, test_a_successor_finds_the_state);
     CU_ADD_TEST(suite, test_each_refusal_has_words);
-    CU_ADD_TEST(suite, test_throttle_halves_while_passes_do_not_shrink);
-    CU_ADD_TEST(suite, test_throttle_spares_light_traffic);
+    CU_ADD_TEST(suite, test_throttle_spares_what_converges);
+    CU_ADD_TEST(suite, test_throttle_helps_where_it_can);
+    CU_ADD_TEST(suite, test_throttle_ends_where_it_cannot);
     return cunit_run();
 }

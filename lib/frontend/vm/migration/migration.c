@@ -106,11 +106,17 @@ migration_catch_up(struct vm_device *dev)
 void
 migration_end_pass(struct vm_device *dev, uint64_t n_pages, uint64_t ns)
 {
-    if (throttle_end_pass(&dev->throttle, n_pages * BUS_PAGE_SIZE, ns)) {
+    if (!throttle_end_pass(&dev->throttle, n_pages * BUS_PAGE_SIZE, ns)) {
+        return;
+    }
+    if (dev->throttle.rate) {
         vm_device_log(dev, "peers write faster than the migration copies; "
                       "slowing them to %" PRIu64 " MiB/s until it ends",
                       dev->throttle.rate >> 20);
-        device_limit_intake(dev->core, dev->throttle.rate);
+    } else {
+        vm_device_log(dev, "slower peers have not sped up the migration, so "
+                      "they have their full rate again; give it more "
+                      "bandwidth, or auto-converge");
     }
 }
 
@@ -132,6 +138,7 @@ migration_untrack(struct vm_device *dev)
 }
 
 /* Saving. */
+    device_limit_intake(dev->core, dev->throttle.rate);
 
 enum refusal
 migration_check_writes(const struct vm_device *dev)
