@@ -63,6 +63,8 @@ utilities_pvrdma_vm_SOURCES = \
 	utilities/tool/tool.h \
 	utilities/vm/confine.c \
 	utilities/vm/confine.h \
+	utilities/vm/domain-blocks.c \
+	utilities/vm/domain-blocks.h \
 	utilities/vm/domain-pci.c \
 	utilities/vm/domain-pci.h \
 	utilities/vm/domain-rules.c \

@@ -241,6 +241,8 @@ def ram(bed):
 
     h1 = bed.h1
     with h1.domain('vm'):
+        want('allocates all' in h1.sh(ATTACH + 'vm --dry-run'),
+             'the cost of a migration is not named')
         for line, *words in ((ATTACH + 'vm --dry-run', 'echo advise', 'KSM'),
                              ('pvrdma-ctl -t 240 doctor vm || :',
                               'echo advise', 'KSM', 'SELinux denies')):

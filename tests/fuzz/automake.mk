@@ -107,6 +107,7 @@ tests_fuzz_fuzz_domain_CPPFLAGS = $(FUZZ_CORE_INCLUDES) -I$(srcdir)/utilities \
 tests_fuzz_fuzz_domain_LDFLAGS = $(FUZZER_LINK)
 tests_fuzz_fuzz_domain_LDADD = libpvrdma-base.la $(XML_LIBS)
 tests_fuzz_fuzz_domain_SOURCES = tests/fuzz/fuzz.h tests/fuzz/fuzz-domain.c \
+	utilities/vm/domain-blocks.c \
 	utilities/vm/domain-pci.c \
 	utilities/vm/domain-rules.c \
 	utilities/tool/tool.c utilities/vm/domain.c utilities/vm/print.c \

@@ -7,12 +7,15 @@
 #include <libxml/xpathInternals.h>
 
 #include "tool/tool.h"
+#include "vm/domain-blocks.h"
 #include "vm/print.h"
 #include "vm/xml-edit.h"
 
 /* Parts of XPath expressions. */
 #define ARG(TEXT) "qemu:commandline/qemu:arg[contains(@value, '" TEXT "')]"
 #define IF_MIGRATABLE "[/domain/" ARG("-carrier-socket") "]"
+#define TRANSLATING_IOMMU \
+    "(devices/iommu[not(driver/@dma_translation='off')]|" ARG("-iommu") ")"
 
 #define MAPS_RAM "the device maps all RAM"
 
@@ -52,8 +55,11 @@ static const struct rule {
     { REFUSE, ARG("amd-iommu") "[not(contains(@value, 'dma-remap'))]",
       "the amd-iommu of this <qemu:arg> does not report its mappings to a "
       "VFIO device; choose intel-iommu,caching-mode=on" },
-    { LOSE, "(devices/iommu[not(driver/@dma_translation='off')]|"
-      ARG("-iommu") ")" IF_MIGRATABLE,
+    { LOSE, TRANSLATING_IOMMU,
+      "the VM has only 256 MiB for RDMA, which is also slow, while its "
+      "virtual IOMMU translates for the device; boot the guest with "
+      "iommu=pt" },
+    { LOSE, TRANSLATING_IOMMU IF_MIGRATABLE,
       "the VM cannot be saved or migrated while its virtual IOMMU translates "
       "for the device; boot the guest with iommu=pt to keep both" },
 
@@ -129,7 +135,7 @@ domain_rules_check(xmlNode *root)
             return xasprintf("line %ld: %s", xmlGetLineNo(node), rule->text);
         }
     }
-    return NULL;
+    return domain_blocks_check(root);
 }
 
 static void

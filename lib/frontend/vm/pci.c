@@ -267,6 +267,13 @@ pci_dma_map(void *dev_, const struct vfu_dma_map *map, int fd)
     int error = guest_memory_map(&dev->memory, dev->core, map, fd,
                                  look_up_sharing, dev);
 
+    if (error == ENOSPC
+        && dev->memory.all->n_ranges == GUEST_MEMORY_MAX_RANGES) {
+        vm_device_log(dev, "the guest's memory has more than %d ranges, so "
+                      "RDMA to further ones fails; boot a guest that has an "
+                      "IOMMU with iommu=pt, or give virtio-mem larger blocks",
+                      GUEST_MEMORY_MAX_RANGES);
+    }
     vm_qp_resume_absent(dev);
     return error;
 }

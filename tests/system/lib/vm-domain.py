@@ -153,13 +153,24 @@ def rules():
     def notes(data, *words):
         result = run(*DOMAIN, *words, data=data)
         assert not result.returncode, result
-        return re.findall('the VM [a-z ]+?(?= or | to )',
+        return re.findall('the VM [a-z ]+?(?= or | to | 256)',
                           result.stderr.decode())
 
     def device(xml):
         return before('</devices>', xml)
 
+    def virtio_mem(*sizes):
+        text = device(''.join(
+            f"<memory model='virtio-mem'><target><size{size}</size>{block}"
+            '</target></memory>' for size, block in sizes))
+        return re.sub("<domain type='.*?'", "<domain type='kvm'", text)
+
+    usual = " unit='GiB'>64", "<block unit='KiB'>2048</block>"
+    add(virtio_mem(usual))
+    add(virtio_mem((" unit='T'>1", "<block unit='M'>32</block>")))
     for data, words in (
+            (virtio_mem(usual, ('>2048', '')), "32769 blocks.*'MiB'>4<"),
+            (virtio_mem((" unit='GB'>1000", usual[1])), "'MiB'>32<"),
             (re.sub("machine='.*?'", "machine='microvm'", SAMPLE), '<type>'),
             (before('</domain>', "<launchSecurity type='sev'/>"),
              '<launchSecurity>'),
@@ -174,17 +185,18 @@ def rules():
         assert one.get('caching_mode') == 'on'
 
     saving, sleep = 'the VM cannot be saved', 'the VM cannot suspend'
+    small = 'the VM has only'
     for data, losses in (
             (SAMPLE, [sleep]),
             (before('<devices>', "<pm><suspend-to-mem enabled='no'/>"
                     "<suspend-to-disk enabled='no'/></pm>"), []),
-            (device("<iommu model='virtio'/>"), [saving, sleep]),
+            (device("<iommu model='virtio'/>"), [small, saving, sleep]),
             (with_arguments('-device', 'intel-iommu,caching-mode=on'),
-             [saving, sleep]),
+             [small, saving, sleep]),
             (device("<iommu model='intel'><driver dma_translation='off'/>"
                     '</iommu>'), [sleep])):
         assert notes(data, '--migratable') == losses, data
-        assert not notes(data), data
+        assert notes(data) == [small] * (small in losses), data
     balloon = ("<domain><memory unit='KiB'>900</memory><currentMemory "
                "unit='KiB'>{}</currentMemory><devices><memballoon "
                "model='virtio' {}/></devices></domain>")

@@ -28,11 +28,13 @@ def losses(domain: Element) -> Iterator[str]:
             or xmltree.get(domain, 'memoryBacking/access', 'mode')
             == 'shared'):
         return
+    yield ('The device needs shared RAM.  A migration therefore allocates all '
+           "of the VM's RAM on both hosts, also what the guest has not used.")
     if (setting('transparent_hugepage/enabled') != 'never'
             and setting(SHMEM) in ('never', 'deny')):
-        yield ('The device needs shared RAM, for which this host has no '
-               'transparent huge pages.  To restore them, give this on each '
-               f'host, at each boot:\n    echo advise >{MM / SHMEM}')
+        yield ('This host has no transparent huge pages for shared RAM.  To '
+               'restore them, give this on each host, at each '
+               f'boot:\n    echo advise >{MM / SHMEM}')
     if (setting('ksm/run') == '1'
             and not xmltree.find(domain, 'memoryBacking/nosharepages')):
         yield ('KSM does not merge shared RAM, so the VM may take more of the '
