@@ -826,6 +826,8 @@ channel_stream_open(struct device *device, struct channel *channel, int fd,
         close(fd);
         return error;
     }
+    transport->has_stable_memory = device->attach.is_vm;
+
     const struct lane_stream stream = { .fd = fd, .generation = generation };
     return add_watched_lane(device, channel, number, transport, stream);
 }

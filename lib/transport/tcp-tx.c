@@ -22,6 +22,9 @@
 /* Pieces of payload up to this size are copied rather than pointed to. */
 #define COPY_MAX 1024
 
+/* Copying up to so many bytes costs less than a packet for them alone. */
+#define SETTLE_COPY_MAX (32u << 10)
+
 /* Payload of messages of which the peer is told what follows them. */
 #define MARK_MIN (16u << 10)
 
@@ -178,10 +181,10 @@ tcp_settle(struct transport_lane *lane_)
     struct tcp_lane *lane = tcp_lane_cast(lane_);
     struct tcp_tx *tx = &lane->tx;
 
-    if (tx->foreign) {
+    if (tx->foreign > (lane_->has_stable_memory ? SETTLE_COPY_MAX : 0)) {
         tcp_push(lane_);
     }
-    if (tx->foreign) {
+    if (tx->foreign && !lane_->has_stable_memory) {
         check_foreign(lane);    /* Truncation is not counted as a change. */
     }
     for (uint32_t i = tx->first; tx->foreign && i < tx->n; i++) {

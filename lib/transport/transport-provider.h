@@ -189,6 +189,8 @@ struct transport_ops {
 /* First member of every transport's lane. */
 struct transport_lane {
     const struct transport_ops *ops;
+    bool has_stable_memory;     /* Set by the core: payload is a guest's RAM,
+                                 * which stays readable while it is held. */
     bool may_lose;              /* Messages may get lost on the way. */
     uint32_t unsent;            /* The transport's, bytes: see push(). */
     uint32_t n_borrowed;        /* Messages that an adapter has yet to read. */

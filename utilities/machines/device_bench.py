@@ -4,6 +4,7 @@
 messages by plain TCP or by memcpy."""
 import contextlib
 import os
+import re
 import statistics
 import subprocess
 import sys
@@ -18,11 +19,14 @@ from .device_load import ON_ONE_HOST, PATHS, Load, Work
 
 DEFAULT_PATHS = ('memcpy', 'tcp')
 DEFAULT_TESTS = ('read-4k-1x1', 'read-4k-1x32', 'read-4k-32x1',
-                 'read-128k-1x8', 'write-128k-1x8', 'idle', 'busy')
+                 'read-8k-1x4-100us', 'write-8k-1x32', 'write-16k-1x32',
+                 'read-128k-1x8', 'read-128k-4x8-fresh', 'write-128k-1x8',
+                 'idle', 'busy')
 WITH_TAPS = (device_roce.PATH, device_gateway.PATH)
 ROUND_S = 0.3
 SILENCE_S = 1
-ROW = '{:<7} {:<15} {:<12} {:>10} {:>8} {:>7} {:>7} {:>11}'
+FRESH_BYTES = 400 << 20         # Of the guest's 512 MiB.
+ROW = '{:<7} {:<19} {:<12} {:>10} {:>8} {:>7} {:>7} {:>11}'
 
 
 class Figures(NamedTuple):
@@ -30,6 +34,12 @@ class Figures(NamedTuple):
     cpu_us: float
     calls: float                # NaN if they cannot be counted.
     interrupts: float
+
+
+def count_cpu_ns(how: str, ns: int, uses: list[usage.Usage]) -> float:
+    """A run of 'ns' has had the 'uses'."""
+    return (sum(use.cpu_ns for use in uses) if how == 'free'
+            else 2 * ns if how == 'pair' else ns)
 
 
 def measure(load: Load, how: str) -> Figures:
@@ -41,7 +51,7 @@ def measure(load: Load, how: str) -> Figures:
     with contextlib.ExitStack() as stack:
         uses = [stack.enter_context(usage.measure(pid)) for pid in load.pids]
         ns, n_interrupts = load.run(n)
-    cpu_ns = sum(use.cpu_ns for use in uses) if how == 'free' else ns
+    cpu_ns = count_cpu_ns(how, ns, uses)
     if how == 'adapter':        # The guests' calls are in the same process.
         cpu_ns = load.totals['cpu_ns'] - before['cpu_ns']
         return Figures(n * 1e9 / ns, cpu_ns / n / 1e3, float('nan'),
@@ -52,6 +62,16 @@ def measure(load: Load, how: str) -> Figures:
     n_calls = usage.count_calls(load.pids, lambda: load.run(n_counted))
     return Figures(n * 1e9 / ns, cpu_ns / n / 1e3, n_calls / n_counted,
                    n_interrupts / n)
+
+
+def measure_once(load: Load, how: str, work: Work) -> Figures:
+    """Pages are fresh only once, so no run counts the calls."""
+    n = FRESH_BYTES // work.size
+    with contextlib.ExitStack() as stack:
+        uses = [stack.enter_context(usage.measure(pid)) for pid in load.pids]
+        ns, n_interrupts = load.run(n)
+    return Figures(n * 1e9 / ns, count_cpu_ns(how, ns, uses) / n / 1e3,
+                   float('nan'), n_interrupts / n)
 
 
 def report(path: str, work: Work, rounds: dict[str, list[Figures]]) -> None:
@@ -74,11 +94,14 @@ def compare(program: str, path: str, ports: list[switch.Port], work: Work,
             n_rounds: int) -> None:
     floor = 'memcpy' if path in ON_ONE_HOST else 'tcp'
     # A relay and a bridge are further processes, which nobody steps.
-    ways = ['free', *['stepped'] * (path not in ('relay', 'roce')), floor]
+    inside = ['pair'] * (len(os.sched_getaffinity(0)) > 1) \
+        + ['stepped'] * (not work.disk_us)
+    ways = ['free', *inside * (path not in ('relay', 'roce')), floor]
     rounds: dict[str, list[Figures]] = {how: [] for how in ways}
     for how in ways * n_rounds:
         with device_load.start([program], work, how, ports) as load:
-            rounds[how].append(measure(load, how))
+            rounds[how].append(measure_once(load, how, work) if work.is_fresh
+                               else measure(load, how))
     report(path, work, rounds)
 
 
@@ -175,6 +198,9 @@ def check_path(path: str, names: Sequence[str]) -> None:
     if set(names) & set(SPECIAL_TESTS):
         raise Failure(f'path {path.partition("=")[0]} has no tests "idle" and '
                       '"busy"; run those with another path')
+    if any(re.search(r'\dus|fresh', name.lower()) for name in names):
+        raise Failure(f'path {path.partition("=")[0]} has no disk and no '
+                      'fresh pages; run such work with another path')
     if '=' in path and not Path('/sys/class/infiniband', device,
                                 'ports').exists():
         raise Failure(f'there is no RDMA device "{device}"; "rdma link" lists '
@@ -188,6 +214,8 @@ def run(bindir: Path, names: Sequence[str], n_rounds: int) -> int:
     defaults: Sequence[str] = DEFAULT_TESTS
     if os.environ.get(switch.INSIDE) == device_gateway.PATH:
         defaults = device_gateway.DEFAULT_TESTS
+    elif os.environ.get(switch.INSIDE, '').startswith(('hca', *WITH_TAPS)):
+        defaults = [name for name in defaults if name.count('-') == 2]
     tests = [SPECIAL_TESTS.get(name) or device_load.parse_work(name) for name
              in [name for name in names if name not in paths] or defaults]
     for path in paths:

@@ -24,21 +24,30 @@ class Work(NamedTuple):
     size: int                   # Bytes.
     queues: int
     depth: int
+    disk_us: int = 0            # The target's mean time for an I/O.
+    is_fresh: bool = False      # The device has never touched an I/O's pages.
 
     def __str__(self) -> str:
-        return f'{self.operation}-{self.size >> 10}k-{self.queues}x' \
-            f'{self.depth}'
+        return (f'{self.operation}-{self.size >> 10}k-{self.queues}x'
+                f'{self.depth}' + f'-{self.disk_us}us' * bool(self.disk_us)
+                + '-fresh' * self.is_fresh)
+
+    def arguments(self) -> list[str]:
+        """Returns those of nvme-load."""
+        return [*[f'--disk={self.disk_us}'] * bool(self.disk_us),
+                *['--fresh'] * self.is_fresh, *map(str, self[:4])]
 
 
 def parse_work(text: str) -> Work:
-    match = re.fullmatch(r'(read|write)[-:](\d+)(k|kb|kib)?[-:](\d+)x(\d+)',
-                         text.lower())
+    match = re.fullmatch(r'(read|write)[-:](\d+)(k|kb|kib)?[-:](\d+)x(\d+)'
+                         r'(?:[-:](\d{1,5})us)?([-:]fresh)?', text.lower())
     if not match:
         raise Failure(f'"{text}" is neither a path ({", ".join(PATHS)}), nor '
                       '"idle", nor work such as read-4k-32x1, which has 32 '
-                      'queues of depth 1')
+                      'queues of depth 1, or read-8k-1x4-100us-fresh')
     work = Work(match[1], int(match[2]) << (10 if match[3] else 0),
-                int(match[4]), int(match[5]))
+                int(match[4]), int(match[5]), int(match[6] or 0),
+                bool(match[7]))
     n = work.queues * work.depth
     if (work.size % 4096 or not 0 < work.size <= 512 << 10
             or not 0 < n <= 1024 or work.queues > 256
@@ -122,7 +131,7 @@ def device(port: Port, *options: str) -> Iterator[int]:
 def find_place(port: Port, how: str) -> str:
     if how == 'free':
         return f'{sandbox()}/{port.name}.sock'
-    if how in ('stepped', 'adapter'):
+    if how in ('stepped', 'pair', 'adapter'):
         return f'{sandbox()}/{port.host}/pvrdma/{port.name}'
     pid = (sandbox() / port.host / 'netns').read_text().strip()
     return f'/proc/{pid}/ns/net'
@@ -144,7 +153,7 @@ def start(command: Sequence[str], work: Work, how: str, ports: list[Port],
         for port in ports if pids else []:
             prepare(port)
         load = Load(stack.enter_context(subprocess.Popen(
-            [*command, *map(str, work), how, *places], text=True,
+            [*command, *work.arguments(), how, *places], text=True,
             stdin=subprocess.PIPE, stdout=subprocess.PIPE)))
         load.pids = pids or load.pids
         load.run(4 * work.queues * work.depth, 'compare')

@@ -15,13 +15,15 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
+#include <sys/prctl.h>
 
+#include "base/clock.h"
 #include "bench/nvme/load.h"
 #include "support/vm-driver.h"
 
 #define MAX_SGE 32U
 #define QUEUES_PER_CQ 7         /* As in Linux's pool, with one vector. */
-#define SILENCE_MS (MAX_SILENCE_S * 1000)
+#define MAX_SLOTS 1024
 
 /* Of each guest.  A page is a mapping, of which a process may have 65,530. */
 #define COLD_SIZE (64U << 20)
@@ -43,6 +45,7 @@ struct slot {
     int n_awaited;              /* Completions, at the initiator. */
     struct command command;     /* The target's copy. */
     const uint8_t *placed;      /* Where the target has the data. */
+    uint64_t due_ns;            /* When the target's disk has done it. */
 };
 
 struct queue {
@@ -70,6 +73,10 @@ static bool in_capsule;         /* The data travel with the command. */
 static bool compares;
 static uint64_t n_unsubmitted, n_unfinished;
 
+/* The target's I/Os that its disk has. */
+static struct slot *at_disk[MAX_SLOTS];
+static size_t n_at_disk;
+
 static struct pvrdma_sge
 piece(const struct slot *s, uint64_t addr, uint32_t size)
 {
@@ -87,6 +94,21 @@ post_receive(struct slot *s)
          "a receive");
 }
 
+/* Gives 'buffer' pages as a page cache that fills the RAM takes them. */
+static void
+take_fresh_pages(const struct vm_ram *ram, struct vm_buffer *buffer)
+{
+    static size_t n_taken;
+
+    for (size_t i = 0; i < buffer->n_pages; i++) {
+        must(n_taken < ram->n_free ? 0 : ENOMEM, "fresh pages");
+
+        uint64_t at = (uint64_t) ram->free_pages[n_taken++] * PAGE;
+        buffer->pages[i] = vm_ram_bank_addr(at / ram->bank_size)
+                           + at % ram->bank_size;
+    }
+}
+
 /* Gives 's' its buffer for the next I/O, and new data if they are compared. */
 static void
 fill(struct slot *s)
@@ -100,6 +122,9 @@ fill(struct slot *s)
         s->data = g->spares[g->oldest_spare];
         g->spares[g->oldest_spare] = used;
         g->oldest_spare = (g->oldest_spare + 1) % g->n_spares;
+    }
+    if (work.is_fresh && !compares && g == &guests[INITIATOR]) {
+        take_fresh_pages(&g->driver->ram, s->data);
     }
     for (size_t i = 0; compares && i < work.size; i += sizeof serial) {
         serial++;
@@ -196,23 +221,64 @@ respond(struct slot *s)
 }
 
 static void
+leave_disk(struct slot *s)
+{
+    if (!work.writes) {
+        queue_transfer(s);
+        s->placed = s->data->va;
+    }
+    respond(s);
+}
+
+/* The disk takes from half to one and a half times its mean. */
+static void
+enter_disk(struct slot *s)
+{
+    static uint64_t n;
+
+    if (work.disk_ns && !compares) {
+        s->due_ns = clock_now_ns() + work.disk_ns / 2
+                    + n++ * 2654435761U % work.disk_ns;
+        at_disk[n_at_disk++] = s;
+    } else {
+        leave_disk(s);
+    }
+}
+
+/* Returns the nanoseconds until the disk ends its next I/O, or 0 for none. */
+uint64_t
+guests_run_disk(void)
+{
+    uint64_t now_ns = n_at_disk ? clock_now_ns() : 0, next_ns = UINT64_MAX;
+
+    for (size_t i = n_at_disk; i-- > 0;) {
+        if (at_disk[i]->due_ns <= now_ns) {
+            leave_disk(at_disk[i]);
+            at_disk[i] = at_disk[--n_at_disk];
+        } else {
+            next_ns = MIN(next_ns, at_disk[i]->due_ns);
+        }
+    }
+    return n_at_disk ? next_ns - now_ns : 0;
+}
+
+static void
 complete_at_target(struct slot *s, const struct pvrdma_cqe *cqe)
 {
     if (cqe->opcode == PVRDMA_WC_RDMA_READ) {
-        respond(s);
+        enter_disk(s);
     } else if (cqe->opcode == PVRDMA_WC_RECV) {
         struct slot *io = &guests[TARGET].slots[s->in->slot];
 
         io->command = *s->in;
         post_receive(s);
-        if (!in_capsule) {
-            queue_transfer(io);
-        }
-        io->placed = (in_capsule ? s : io)->data->va;
         if (work.writes && !in_capsule) {
+            queue_transfer(io);
+            io->placed = io->data->va;
             must(vm_driver_ring_send(&io->queue->qp), "the doorbell");
         } else {
-            respond(io);
+            io->placed = s->data->va;
+            enter_disk(io);
         }
     }
 }
@@ -232,6 +298,14 @@ drain(enum side side, struct drv_cq *cq)
         }
         must(vm_driver_arm(cq, false), "arming");
     } while (*cq->ring.head != *cq->ring.tail);
+}
+
+bool
+guests_have_notice(enum side side)
+{
+    const struct vm_driver *driver = guests[side].driver;
+
+    return *driver->notice_ring.head != *driver->notice_ring.tail;
 }
 
 /* The handler of the CQs' interrupt.  Returns true if it had a notice. */
@@ -263,7 +337,11 @@ guests_take_interrupts(void)
     };
 
     while (n_unfinished) {
-        must(poll(fds, N_SIDES, SILENCE_MS) ? 0 : ETIMEDOUT, "an interrupt");
+        uint64_t ns = guests_run_disk();
+        const struct timespec timeout = { ns ? 0 : MAX_SILENCE_S, (long) ns };
+
+        must(ppoll(fds, N_SIDES, &timeout, NULL) || ns ? 0 : ETIMEDOUT,
+             "an interrupt");
         for (enum side side = 0; side < N_SIDES; side++) {
             if (fds[side].revents) {
                 vm_driver_wait_irq(guests[side].driver, DRV_VECTOR_CQ, 0);
@@ -373,6 +451,13 @@ open_guest(enum side side, int fd, uint32_t n_slots)
         open_queue(g, i);
     }
     open_slots(g, n_slots);
+    if (work.is_fresh && side == INITIATOR) {
+        const struct vm_ram *ram = &g->driver->ram;
+
+        for (size_t at = 0; at < config.ram_size; at += PAGE) {
+            (void) ((const volatile uint8_t *) ram->file)[at];
+        }
+    }
     while (work.is_cold && !in_capsule
            && (n_slots + g->n_spares) * work.size < COLD_SIZE) {
         struct vm_buffer *spare = vm_ram_alloc(&g->driver->ram, work.size);
@@ -389,6 +474,8 @@ guests_open(const struct work *work_, const int fds[N_SIDES])
 {
     uint32_t n_slots = work_->n_queues * work_->depth;
 
+    must(n_slots <= MAX_SLOTS ? 0 : EINVAL, "the depth");
+    prctl(PR_SET_TIMERSLACK, CLOCK_NS_PER_US);
     work = *work_;
     in_capsule = work.writes && work.size == PAGE;
     open_guest(INITIATOR, fds[INITIATOR], n_slots);

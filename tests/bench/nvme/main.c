@@ -2,12 +2,13 @@
  * Copyright (c) 2026 The ovs-pvrdma authors.
  */
 
-/* usage: nvme-load [--mtu=1024] read|write SIZE QUEUES DEPTH HOW INITIATOR
- *                  TARGET
+/* usage: nvme-load [--mtu=1024] [--disk=US] [--fresh] read|write SIZE QUEUES
+ *                  DEPTH HOW INITIATOR TARGET
  *
  *     HOW       INITIATOR and TARGET
  *     free      sockets of pvrdma-vm
  *     stepped   directories of ports
+ *     pair      the same; each device and its guest have a processor
  *     adapter   the same; the devices run freely, and have a fake adapter
  *               and cold pages
  *     tcp       network namespaces
@@ -80,13 +81,24 @@ take_options(const char *line, const struct work *work)
     return compare;
 }
 
+/* If the next argument begins with 'flag', skips it and returns its rest. */
+static const char *
+take_flag(int *argcp, char ***argvp, const char *flag)
+{
+    if (*argcp < 2 || strncmp((*argvp)[1], flag, strlen(flag)) != 0) {
+        return NULL;
+    }
+    --*argcp;
+    return *++*argvp + strlen(flag);
+}
+
 int
 main(int argc, char *argv[])
 {
-    bool has_small_mtu = argc > 1 && !strcmp(argv[1], "--mtu=1024");
+    bool has_small_mtu = take_flag(&argc, &argv, "--mtu=1024");
+    const char *disk_us = take_flag(&argc, &argv, "--disk=");
+    bool is_fresh = take_flag(&argc, &argv, "--fresh");
 
-    argv += has_small_mtu;
-    argc -= has_small_mtu;
     must(argc == 8 ? 0 : EINVAL, "run \"pvrdma-bench --device\" instead");
 
     const struct work work = {
@@ -95,9 +107,12 @@ main(int argc, char *argv[])
         .n_queues = strtoul(argv[3], NULL, 10),
         .depth = strtoul(argv[4], NULL, 10),
         .path_mtu = has_small_mtu ? 1024 : PAGE,
+        .disk_ns = disk_us ? strtoul(disk_us, NULL, 10) * CLOCK_NS_PER_US : 0,
+        .is_fresh = is_fresh,
         .is_cold = !strcmp(argv[5], "adapter"),
     };
-    bool stepped = !strcmp(argv[5], "stepped");
+    bool is_pair = !strcmp(argv[5], "pair");
+    bool stepped = is_pair || !strcmp(argv[5], "stepped");
     bool has_adapter = !strcmp(argv[5], "adapter");
     bool is_tap = !strcmp(argv[5], "tap");
     bool has_guests = stepped || has_adapter || !strcmp(argv[5], "free");
@@ -122,6 +137,9 @@ main(int argc, char *argv[])
 
         if (!has_guests) {
             (is_tap ? bare_tap_run : floor_run)(n);
+        } else if (is_pair) {
+            guests_submit(n, compare);
+            stepped_run_pair();
         } else if (stepped) {
             guests_submit(n, compare);
             ns = stepped_run();
@@ -129,7 +147,7 @@ main(int argc, char *argv[])
             guests_submit(n, compare);
             guests_take_interrupts();
         }
-        ns = stepped ? ns : clock_now_ns() - start_ns;
+        ns = stepped && !is_pair ? ns : clock_now_ns() - start_ns;
         uint64_t n_interrupts = has_guests ? guests_count_interrupts() : 0;
         printf("%"PRIu64" %"PRIu64, ns, n_interrupts - n_counted);
         if (has_adapter) {

@@ -7,6 +7,8 @@
  * of pollers that never lack work. */
 
 #include <errno.h>
+#include <pthread.h>
+#include <sched.h>
 
 #include "base/clock.h"
 #include "bench/nvme/load.h"
@@ -18,6 +20,9 @@
 #include "verbs/device-private.h"
 
 #define STALLED_NS (120 * CLOCK_NS_PER_S)
+
+/* After which an idle guest has woken for an interrupt. */
+#define WAKE_NS (5 * CLOCK_NS_PER_US)
 
 static struct vm_host *hosts[N_SIDES];
 
@@ -102,7 +107,73 @@ stepped_run(void)
                 must(start_ns - moved_ns > STALLED_NS ? ETIMEDOUT : 0, "I/O");
             } while (guests_handle_notices(side));
         }
-        stalled = !moved;
+        stalled = !guests_run_disk() && !moved;
     }
     return spent_ns;
+}
+
+/* Each side with a processor of its own. */
+
+static _Atomic bool pair_is_done;
+
+/* Moves this thread to the 'index'th of the processors that it may use. */
+static void
+take_processor(int index)
+{
+    cpu_set_t allowed, one;
+
+    CPU_ZERO(&one);
+    must(sched_getaffinity(0, sizeof allowed, &allowed) ? errno : 0, "CPUs");
+    for (int cpu = 0; cpu < CPU_SETSIZE; cpu++) {
+        if (CPU_ISSET(cpu, &allowed) && !index--) {
+            CPU_SET(cpu, &one);
+            sched_setaffinity(0, sizeof one, &one);
+        }
+    }
+}
+
+/* Polls the device 'host_', and runs its guest in between. */
+static void *
+run_side(void *host_)
+{
+    enum side side = host_ == hosts[TARGET] ? TARGET : INITIATOR;
+    uint64_t tick_ns = 0, wake_ns = 0, woken_ns = clock_now_ns();
+
+    take_processor(side);
+    while (side == TARGET ? !pair_is_done : !guests_are_done()) {
+        uint64_t now_ns = clock_now_ns();
+
+        tick_ns = now_ns - tick_ns >= PACE_MIN_PAUSE_NS ? now_ns : tick_ns;
+        step(vm_host_device(host_), tick_ns == now_ns ? now_ns : 0);
+        if (!wake_ns && guests_have_notice(side)) {
+            wake_ns = now_ns + WAKE_NS;
+        }
+        if (wake_ns && clock_now_ns() >= wake_ns) {
+            guests_handle_notices(side);
+            woken_ns = now_ns;
+            wake_ns = 0;
+        }
+        if (side == TARGET) {
+            guests_run_disk();
+        }
+        must(now_ns - woken_ns > STALLED_NS ? ETIMEDOUT : 0, "I/O");
+    }
+    pair_is_done = true;
+    return NULL;
+}
+
+/* Finishes the I/Os, as on a host with many processors. */
+void
+stepped_run_pair(void)
+{
+    pthread_t threads[N_SIDES];
+
+    pair_is_done = false;
+    for (enum side side = 0; side < N_SIDES; side++) {
+        must(pthread_create(&threads[side], NULL, run_side, hosts[side]),
+             "a thread");
+    }
+    for (enum side side = 0; side < N_SIDES; side++) {
+        pthread_join(threads[side], NULL);
+    }
 }
