@@ -81,6 +81,7 @@ TESTSUITE_HELPERS = \
 	tests/support/fill-database.py \
 	tests/support/network_faults.py \
 	tests/support/pair.sh \
+	tests/support/large_guest.py \
 	tests/support/nvme_array.py \
 	tests/support/played_keeper.py \
 	tests/support/played_qemu.py \
@@ -166,6 +167,7 @@ TESTSUITE_HELPERS = \
 	tests/system/lib/gateway_guest.py \
 	tests/system/lib/vm-gateway-fabrics.py \
 	tests/system/lib/vm-gateway.py \
+	tests/system/lib/vm-large.py \
 	tests/system/lib/vm-migration.py \
 	tests/system/lib/vm-succession.py \
 	tests/system/multihost/central.py \
@@ -232,9 +234,9 @@ GUESTS = \
 	tests/guests/logs.py \
 	tests/guests/machine.py \
 	tests/guests/memory.py \
+	tests/guests/moved_gateway.py \
 	tests/guests/native_cm.py \
 	tests/guests/natives.py \
-	tests/guests/moved_gateway.py \
 	tests/guests/nested.py \
 	tests/guests/nested_pair.py \
 	tests/guests/nested_vm.py \
@@ -262,9 +264,9 @@ GUESTS = \
 	tests/vms/companion.py \
 	tests/vms/demo \
 	tests/vms/doorbells.py \
+	tests/vms/fabrics.py \
 	tests/vms/faults.py \
 	tests/vms/hard_moves.py \
-	tests/vms/fabrics.py \
 	tests/vms/managed.py \
 	tests/vms/managed_moves.py \
 	tests/vms/moves.py \

@@ -10,6 +10,7 @@
 #include <errno.h>
 
 #include "base/copy.h"
+#include "verbs/bus.h"
 #include "verbs/cursor.h"
 #include "verbs/qp-private.h"
 #include "verbs/sq.h"
@@ -194,6 +195,9 @@ transfer(struct cursor *cursor, struct remote *remote, uint32_t size)
         }
         uint8_t *to = cursor->access ? local : far;
         const uint8_t *from = cursor->access ? far : local;
+        if (!cursor->access) {
+            bus_map_ahead(far, n);
+        }
         if (n == size) {
             place(to, from, n);
         } else {

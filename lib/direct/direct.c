@@ -100,7 +100,8 @@ make_view(struct direct_link *link, uint32_t slot, uint32_t serial,
         return;
     }
     view->size = status.st_size;
-    view->base = mmap(NULL, view->size, protection, MAP_SHARED, peer_fd, 0);
+    view->base = mmap(NULL, view->size, protection, MAP_SHARED | MAP_NORESERVE,
+                      peer_fd, 0);
     if (view->base != MAP_FAILED) {
         madvise(view->base, view->size, MADV_DONTDUMP);
         madvise(view->base, view->size, MADV_DONTFORK);

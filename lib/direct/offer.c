@@ -159,6 +159,15 @@ count_pages(const struct mr *mr)
            ? (mr->skip + mr->size + MR_PAGE_SIZE - 1) / MR_PAGE_SIZE : 0;
 }
 
+static uint64_t
+page_at(const struct mr *mr, uint64_t index)
+{
+    uint64_t addr = 0;
+
+    mr_run_at(mr, index * MR_PAGE_SIZE, 1, &addr);
+    return addr;
+}
+
 /* Completes 'entry' for 'mr' of a process.  Returns 0 or an errno. */
 static int
 describe_memfd(struct device *device, const struct mr *mr,
@@ -176,7 +185,7 @@ bool
 offer_has_lost_page(const struct mr *mr, const struct bus_map *map)
 {
     for (uint64_t i = 0; i < count_pages(mr); i++) {
-        if (mr->pages[i] - map->gone_addr < map->gone_size) {
+        if (page_at(mr, i) - map->gone_addr < map->gone_size) {
             return true;
         }
     }
@@ -198,7 +207,7 @@ offer_list_pages(const struct direct_owner *owner, const struct mr *mr,
     bool is_scattered = false;
 
     for (uint64_t i = 0; i < n_pages; i++) {
-        uint64_t address = mr->pages[i];
+        uint64_t address = page_at(mr, i);
         const struct bus_range *range = bus_range_at(map, address);
 
         if (!range || !range->writable || !range->file

@@ -156,6 +156,18 @@ bus_piece_at(const struct bus *bus, uint64_t addr, size_t length, bool write,
     return length < range->size - offset ? length : range->size - offset;
 }
 
+/* Precedes a write of the 'size' bytes at 'base' in a guest's RAM.  The first
+ * write to a page of a shared file maps that page alone, whereas a read maps
+ * the 16 resident pages around it.  A shorter write is mostly a message into a
+ * buffer that is used again and again. */
+static inline __attribute__((no_sanitize("thread"))) void
+bus_map_ahead(const volatile uint8_t *base, size_t size)
+{
+    for (size_t at = 0; at + BUS_PAGE_SIZE / 2 <= size; at += BUS_PAGE_SIZE) {
+        (void) base[at];
+    }
+}
+
 /* Returns where 'addr' is, or NULL as bus_piece_at() returns 0.  The caller
  * stays within the page. */
 static inline uint8_t *

@@ -174,25 +174,77 @@ extent_at(const struct mr *mr, uint64_t offset)
                                 mr->extents[low].size - offset };
 }
 
+/* Counts the runs of the 'n_pages' 'pages', and stores them unless 'runs' is
+ * NULL. */
+size_t
+mr_find_runs(const uint64_t *pages, size_t n_pages, struct mr_run *runs)
+{
+    size_t n = 0;
+
+    for (size_t first = 0, i = 1; i <= n_pages; i++) {
+        if (i == n_pages || pages[i] != pages[i - 1] + MR_PAGE_SIZE) {
+            if (runs) {
+                runs[n] = (struct mr_run) { pages[first], i * MR_PAGE_SIZE };
+            }
+            first = i;
+            n++;
+        }
+    }
+    return n;
+}
+
+static uint64_t
+search_runs(const struct mr *mr, uint64_t at, uint64_t *addrp)
+{
+    size_t low = 0;
+
+    for (size_t high = mr->n_runs - 1; low < high; ) {
+        size_t mid = low + (high - low) / 2;
+
+        if (mr->runs[mid].end > at) {
+            high = mid;
+        } else {
+            low = mid + 1;
+        }
+    }
+    *addrp = mr->runs[low].addr + (at - (low ? mr->runs[low - 1].end : 0));
+    return mr->runs[low].end - at;
+}
+
+/* Returns how many of 'length' > 0 bytes of 'mr', which is of kind MR_PAGES
+ * and has them, are adjacent on the bus.  They begin 'at' bytes behind the
+ * start of its first page.  Stores the first one's bus address in '*addrp'. */
+uint64_t
+mr_run_at(const struct mr *mr, uint64_t at, uint64_t length, uint64_t *addrp)
+{
+    uint64_t page_size = UINT64_C(1) << mr->shift;
+    uint64_t run = page_size - (at & (page_size - 1));
+
+    if (mr->runs) {
+        run = search_runs(mr, at, addrp);
+    } else {
+        const uint64_t *page = &mr->pages[at >> mr->shift];
+
+        *addrp = *page + (page_size - run);
+
+        /* While 'run' < 'length' the region has another page. */
+        for (; run < length && page[1] == page[0] + page_size; page++) {
+            run += page_size;
+        }
+    }
+    return run < length ? run : length;
+}
+
 /* As mr_scattered_piece(), for MR_PAGES.  The piece is a run of pages that are
  * adjacent on the bus, within one range of the bus. */
 static struct mr_extent
 run_at(const struct mr *mr, uint64_t offset, size_t length, bool write)
 {
-    uint64_t page_size = UINT64_C(1) << mr->shift;
-    uint64_t at = offset + mr->skip;
-    const uint64_t *page = &mr->pages[at >> mr->shift];
-    uint64_t in_page = at & (page_size - 1);
     uint8_t *base = NULL;
-    uint64_t addr = *page + in_page;
-    uint64_t run = page_size - in_page;
+    uint64_t addr = 0;
+    uint64_t run = mr_run_at(mr, offset + mr->skip, length, &addr);
+    size_t size = bus_piece_at(mr->bus, addr, run, write, &base);
 
-    /* While 'run' < 'length' the region has another page. */
-    for (; run < length && page[1] == page[0] + page_size; page++) {
-        run += page_size;
-    }
-    size_t size = bus_piece_at(mr->bus, addr, run < length ? run : length,
-                               write, &base);
     return (struct mr_extent) { base, size };
 }
 
@@ -215,6 +267,9 @@ mr_scattered_piece(const struct mr *mr, uint64_t offset, size_t length,
     } else if (mr->n_extents) {
         piece = extent_at(mr, offset);
         piece.size = length < piece.size ? length : piece.size;
+    }
+    if (write && mr->bus) {
+        bus_map_ahead(piece.base, piece.size);
     }
     return piece;
 }
@@ -325,27 +380,46 @@ create_extents_mr(const struct mr_args *args, struct mr **mrp)
     return 0;
 }
 
+/* As mr_pages_are_valid(), for the runs of 'mr'. */
+static bool
+runs_are_valid(const struct mr *mr)
+{
+    uint64_t end = 0;
+
+    for (const struct mr_run *r = mr->runs; r < &mr->runs[mr->n_runs]; r++) {
+        if ((r->addr | r->end) % MR_PAGE_SIZE || r->end <= end) {
+            return false;
+        }
+        end = r->end;
+    }
+    return mr->iova + mr->size >= mr->iova && mr->size <= end - mr->skip;
+}
+
 static int
 create_pages_mr(const struct mr_args *args, struct mr **mrp)
 {
-    size_t n = args->n_pages;
-    struct mr *mr = alloc_mr(args, n, sizeof mr->pages[0]);
+    size_t n = args->n_runs ? args->n_runs : args->n_pages;
+    size_t size = args->n_runs ? sizeof *args->runs : sizeof *args->pages;
+    struct mr *mr = alloc_mr(args, n, size);
 
     if (!mr) {
         return ENOMEM;
     }
-    uint64_t *pages = (uint64_t *) (void *) mr->extents;
-    if (n) {
-        memcpy(pages, args->pages, n * sizeof *pages);
+    mr->size = args->size;
+    mr->shift = MR_PAGE_SHIFT;
+    mr->skip = args->iova % MR_PAGE_SIZE;
+    if (args->n_runs) {
+        mr->runs = memcpy(mr->extents, args->runs, n * size);
+        mr->n_runs = n;
+    } else if (n) {
+        mr->pages = memcpy(mr->extents, args->pages, n * size);
     }
-    if (!mr_pages_are_valid(pages, n, MR_PAGE_SHIFT, args->iova, args->size)) {
+    if (mr->runs ? !runs_are_valid(mr)
+                 : !mr_pages_are_valid(mr->pages, n, MR_PAGE_SHIFT, mr->iova,
+                                       mr->size)) {
         free(mr);
         return EINVAL;
     }
-    mr->size = args->size;
-    mr->pages = pages;
-    mr->shift = MR_PAGE_SHIFT;
-    mr->skip = args->iova % MR_PAGE_SIZE;
     *mrp = mr;
     return 0;
 }

@@ -25,7 +25,8 @@
  * A guest's regions have no extents.  They store addresses on its bus (bus.h)
  * and translate them at each access, which fails where nothing is mapped, so
  * unmapping revokes nothing.  Pages that are adjacent on the bus and in this
- * process are accessed as one piece.  Path hca: hca/memory/shadow-bus.h.
+ * process are accessed as one piece.  A region with few such runs stores those
+ * instead of its pages.  Path hca: hca/memory/shadow-bus.h.
  *
  * Keys are the endpoint's own (its port's namespace): index << 8 | tag, where
  * the tag changes each time an index is used again, so that a stale key
@@ -89,6 +90,12 @@ struct mr_extent {
     size_t size;                /* Bytes, > 0. */
 };
 
+/* Pages that are adjacent on a bus.  A run begins where the last one ends. */
+struct mr_run {
+    uint64_t addr;              /* Of its first page. */
+    uint64_t end;               /* Bytes in this run and all earlier ones. */
+};
+
 struct mr {
     /* Immutable after creation. */
     struct pd *pd;
@@ -119,7 +126,9 @@ struct mr {
     /* Immutable after creation. */
     enum mr_kind kind;
     const struct bus *bus;      /* NULL for MR_EXTENTS. */
-    const uint64_t *pages;      /* MR_PAGES: bus addresses. */
+    const uint64_t *pages;      /* MR_PAGES: bus addresses, or NULL... */
+    const struct mr_run *runs;  /* ...if it has these. */
+    size_t n_runs;
     struct mr_fast *fast;       /* MR_FAST: its state; otherwise NULL. */
     uint8_t shift;              /* Log2 of the size of the extents or pages;
                                  * 0: various. */
@@ -152,6 +161,8 @@ struct mr_args {
                                  * first page. */
     size_t n_pages;             /* MR_PAGES: entries of 'pages'.  MR_FAST: the
                                  * most that it can be bound to. */
+    const struct mr_run *runs;  /* MR_PAGES: instead of 'pages'; copied. */
+    size_t n_runs;
     uint64_t size;              /* MR_PAGES: bytes. */
 };
 
@@ -159,6 +170,9 @@ extern const struct mr mr_none;         /* Covers nothing. */
 
 bool mr_pages_are_aligned(const uint64_t *pages, size_t n_pages,
                           unsigned int shift);
+size_t mr_find_runs(const uint64_t *pages, size_t n_pages, struct mr_run *);
+uint64_t mr_run_at(const struct mr *, uint64_t at, uint64_t length,
+                   uint64_t *addrp);
 
 int pd_alloc(struct device *, void *aux, struct pd **);
 int pd_dealloc(struct pd *);

@@ -104,7 +104,10 @@ refusal_report_lease(struct device *device, uint32_t kind, int error)
                && device->n_rows >= COUNTERS_MAX_ROWS) {
         refusal_report(device, REFUSAL_QPS,
                        "a context can have %u queue pairs; destroy some, or "
-                       "open another context", (unsigned int) device->n_rows);
+                       "%s", (unsigned int) device->n_rows,
+                       device->attach.is_vm
+                       ? "upgrade ovs-pvrdmad, which then gives a VM more"
+                       : "open another context");
     } else {
         refusal_report(device, limits[kind].refusal,
                        "the port's programs have as many %s as they may; "

@@ -35,7 +35,10 @@
 #include <stdint.h>
 
 #define COUNTERS_HEAD_SIZE 4096
-#define COUNTERS_MAX_ROWS 16384 /* So a session has no more QPs. */
+#define COUNTERS_MAX_ROWS 16384 /* So a process's session has no more QPs. */
+
+/* Twice a VM's QPs: rows are leased in blocks, which are seldom full. */
+#define COUNTERS_VM_ROWS 65536
 
 /* What a program was refused.  New kinds go to the end. */
 enum counters_refusal {

@@ -14,8 +14,11 @@
 
 enum target { SAVED, CRASHED, RAW, N_TARGETS };
 
+enum { LARGE = 240 };
+
 struct plan {
-    uint8_t n_before;           /* Operations before the device is replaced. */
+    uint8_t n_before;           /* Operations before the device is replaced.
+                                 * From LARGE on, regions come first. */
     uint8_t target;             /* enum target. */
     struct hit {
         uint8_t record;         /* An index among the records. */
@@ -55,6 +58,29 @@ damage(void *plan_, struct vm_host_log *log)
     free(records.all);
 }
 
+/* Registers so many GiBs that the device saves runs.  Each has one table of
+ * adjacent pages again and again. */
+static void
+register_gibs(const struct guest *g)
+{
+    enum { N_GIBS = 3, N = DRV_PAGE_SIZE / sizeof(uint64_t) };
+    struct vm_buffer *lists = vm_ram_alloc(&g->d->ram, 2 * (size_t) N * 8);
+    uint64_t *words = (void *) lists->va;
+    const struct drv_command command = {
+        .opcode = DRV_CREATE_MR,
+        .create_mr = { .length = 1 << 30, .directory = lists->pages[0],
+                       .pd = g->pds[PROGRAM].handle, .n_pages = N * N },
+    };
+
+    for (uint64_t i = 0; i < N; i++) {
+        words[i] = lists->pages[1];
+        words[N + i] = vm_ram_bank_addr(1) + i * DRV_PAGE_SIZE;
+    }
+    for (int i = 0; i < N_GIBS; i++) {
+        vm_driver_command(g->d, &command, NULL);
+    }
+}
+
 int
 LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
@@ -65,6 +91,9 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     fuzz_bytes(&in, &plan, sizeof plan);
     plan.target %= N_TARGETS;
     guest_open(&g, &in);
+    if (plan.n_before >= LARGE) {
+        register_gibs(&g);
+    }
     guest_operate(&g, &in, plan.n_before % 64);
 
     int error = plan.target == CRASHED ? vm_host_crash(g.host)

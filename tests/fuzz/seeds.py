@@ -244,6 +244,10 @@ def vm_state():
         for target in 0, 1:
             yield bytes([4, target]) + bytes(12) + seed
 
+    # The last of these records are regions with runs, and have one changed.
+    for record in range(8, 14):
+        yield bytes([240, 0, record, 16, 97, 0]) + bytes(8) + next(vm_driver())
+
 
 def vm_peer():
     pause, reload = b'\x0e' * 3, b'\x0c'

@@ -332,6 +332,7 @@ class Guest:
         context = self.create(CREATE_UC, 'Q', UAR_ADDR // PAGE + 1)[0]
         kernel_pd, pd = (self.create(CREATE_PD, 'I', owner)[0]
                          for owner in (0, context))
+        known.update({'pd': pd, 'kernel pd': kernel_pd})
         self.create_queues(kernel_pd, context, pd)
         for name, n_pages in (('mads', 1), ('buffers', 10), ('region', 3),
                               ('fast', 3)):

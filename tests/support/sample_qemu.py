@@ -34,12 +34,12 @@ SOCKETS = {'vfio-user': '', 'nic': '.net', 'carrier': '.vhu', 'qtest': '.pci'}
 
 
 class Qemu:
-    def __init__(self, path, ram=b''):
+    def __init__(self, path, ram=b'', size=RAM_SIZE):
         self.sockets = {name: connect(path + suffix)
                         for name, suffix in SOCKETS.items()}
         self.ram_fd = os.memfd_create('guest-ram', os.MFD_ALLOW_SEALING)
-        os.ftruncate(self.ram_fd, RAM_OFFSET + RAM_SIZE)
-        self.ram = mmap.mmap(self.ram_fd, RAM_SIZE, offset=RAM_OFFSET)
+        os.ftruncate(self.ram_fd, RAM_OFFSET + size)
+        self.ram = mmap.mmap(self.ram_fd, size, offset=RAM_OFFSET)
         self.ram[:len(ram)] = ram
         self.vectors = [os.eventfd(0, os.EFD_NONBLOCK) for _ in range(3)]
         self.config_address, self.table = CONFIG_ADDRESS, MSIX_TABLE
@@ -59,12 +59,15 @@ class Qemu:
     def plug(self):
         """Does what QEMU does before the guest runs or arrives."""
         self.request(VERSION, struct.pack('HH', 0, 0))
-        self.request(DMA_MAP, struct.pack('IIQQQ', 32, 3, RAM_OFFSET, RAM_ADDR,
-                                          RAM_SIZE), self.ram_fd)
+        self.map(self.ram_fd, RAM_OFFSET, RAM_ADDR, len(self.ram))
         self.request(DMA_MAP, struct.pack('IIQQQ', 32, 1, 0, 0xe0000, PAGE))
         self.request(SET_IRQS, struct.pack('5I', 20, 4 | 32, 2, 0, 3),
                      *self.vectors)
         self.call(SET_VRING_CALL, struct.pack('Q', 0x100 | PCI_SLOT - 15))
+
+    def map(self, fd, offset, addr, size):
+        self.request(DMA_MAP, struct.pack('IIQQQ', 32, 3, offset, addr, size),
+                     fd)
 
     # vfio-user.
 

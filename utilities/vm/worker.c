@@ -33,6 +33,7 @@ _Static_assert((int) VM_N_SLOTS <= (int) KEEPER_SLOT_WATCHDOG, "slots");
 
 static struct vm_config config;
 static struct vm_keeper keeper;
+static struct ram_mappings mappings;
 static const char *port;        /* Its name. */
 static int slots[KEEPER_N_SLOTS];       /* What the keeper has sent. */
 
@@ -101,6 +102,7 @@ open_device(void)
     int last_error = 0;
     int error = 0;
 
+    ram_mappings_drop(&mappings);
     do {
         error = vm_device_open(&config, &dev);
     } while (error && waiting_retry(port, error, &last_error));
@@ -155,6 +157,7 @@ load_device(bool trial)
             return false;
         }
     }
+    ram_mappings_drop(&mappings);
     return true;
 }
 
@@ -297,6 +300,7 @@ worker_run(const struct vm_config *options, int keeper_fd)
     config = *options;
     config.look_up_sharing = inspector_ask;
     config.keeper = &keeper;
+    config.mappings = &mappings;
     config.carrier_listen_fds = &slots[KEEPER_SLOT_CARRIER];
     config.waking_fds = &slots[KEEPER_SLOT_DOORBELLS];
     config.watchdog_fd = &slots[KEEPER_SLOT_WATCHDOG];

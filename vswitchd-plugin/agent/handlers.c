@@ -145,7 +145,7 @@ handle_hello(struct session *s, const struct port_msg_hdr *hdr, int fds[])
         error = pins_join(s);
     }
     if (!error) {
-        error = counters_page_init(s, &pages[0]);
+        error = counters_page_init(s, hdr->flags & PORT_HELLO_VM, &pages[0]);
     }
     if (error) {
         s->port->n_refused++;

@@ -24,6 +24,8 @@ libpvrdma_vm_la_SOURCES = \
 	lib/frontend/vm/host/guest-memory.h \
 	lib/frontend/vm/host/interrupt.c \
 	lib/frontend/vm/host/pci-config.c \
+	lib/frontend/vm/host/ram-mappings.c \
+	lib/frontend/vm/host/ram-mappings.h \
 	lib/frontend/vm/host/ram-sharing.c \
 	lib/frontend/vm/host/ram-sharing.h \
 	lib/frontend/vm/host/vfio-user-msg.h \

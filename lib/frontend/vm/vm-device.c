@@ -144,6 +144,7 @@ create(const struct vm_config *config, struct vm_device **devp)
     dev->config = *config;
     dev->memory.bus.missed = handle_miss;
     dev->memory.changed = journal_note_range;
+    dev->memory.kept = config->mappings;
     dev->journal.fd = -1;
     dev->succession.client_fd = dev->succession.nic_fd = -1;
     dev->carrier.fd = dev->carrier.pipe.fd = dev->msix.qtest.fd = -1;

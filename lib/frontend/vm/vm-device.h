@@ -30,6 +30,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "frontend/vm/host/ram-mappings.h"
 #include "frontend/vm/host/ram-sharing.h"
 #include "wire/doorbells.h"
 
@@ -72,6 +73,8 @@ struct vm_config {
     ram_sharing_func *look_up_sharing;
 
     const struct vm_keeper *keeper;     /* Or NULL. */
+    struct ram_mappings *mappings;      /* For those of closed devices, or
+                                         * NULL. */
 
     /* The listening sockets for vhost-user and qtest (migration/carrier.h), or
      * NULL.  They take a keeper. */

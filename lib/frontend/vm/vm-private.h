@@ -68,13 +68,16 @@
 #define VM_PROBLEM_SIZE 256
 #define VM_GSI 1                /* Number and handle of QP 1. */
 
-/* The device's own memory that a guest's queues and page lists may take. */
-#define VM_MAX_BYTES (UINT64_C(1) << 30)
+/* A guest's queues and page lists may take so much of the device's own memory,
+ * and that part of the size of the guest's RAM besides. */
+#define VM_BASE_BYTES (UINT64_C(1) << 30)
+#define VM_RAM_DIVISOR 4
 
 #define MAC_FORMAT "%02x:%02x:%02x:%02x:%02x:%02x"
 #define MAC_ARGS(MAC) (MAC)[0], (MAC)[1], (MAC)[2], (MAC)[3], (MAC)[4], \
                       (MAC)[5]
 
+struct mr_run;
 struct rwqe;
 struct swqe;
 struct wc;
@@ -150,6 +153,8 @@ struct vm_original {
     uint32_t n_qpns;            /* As in struct qp_init. */
     const uint64_t *pages;      /* Instead of the command's directory. */
     uint32_t n_pages;
+    const struct mr_run *runs;  /* Of a region, instead of 'pages'. */
+    uint32_t n_runs;
 };
 
 /* The command that is being executed. */
@@ -234,7 +239,7 @@ struct vm_device {
     bool contexts[VM_N_UARS];   /* By UAR page: a user context has it. */
     struct vm_table pds, mrs, cqs, qps, srqs;
     struct id_table qps_by_qpn; /* Read by any thread. */
-    uint64_t n_bytes;           /* At most VM_MAX_BYTES. */
+    uint64_t n_bytes;           /* See vm_object_charge(). */
 
     /* The guest's GID table. */
     uint8_t gids[VM_N_GIDS][16];        /* Zeros: the entry is free. */
@@ -308,6 +313,7 @@ void *vm_object_create(struct vm_device *, struct vm_table *, size_t size,
                        uint32_t handle);
 void vm_object_destroy(struct vm_object *, struct vm_table *);
 int vm_object_charge(struct vm_object *, uint64_t n_bytes);
+void vm_object_drop_pages(struct vm_object *, uint64_t n_kept_bytes);
 int vm_object_read_pages(struct vm_object *, uint64_t directory,
                          uint32_t n_pages);
 

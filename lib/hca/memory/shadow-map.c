@@ -59,16 +59,7 @@ shadow_map_next_run(const struct mr *mr, uint64_t addr, uint64_t size,
         *bus_addrp = addr;
         return size;
     }
-    uint64_t page_size = UINT64_C(1) << mr->shift;
-    uint64_t at = addr - mr->iova + mr->skip;
-    const uint64_t *page = &mr->pages[at >> mr->shift];
-    uint64_t run = page_size - at % page_size;
-
-    *bus_addrp = *page + at % page_size;
-    for (; run < size && page[1] == page[0] + page_size; page++) {
-        run += page_size;
-    }
-    return run < size ? run : size;
+    return mr_run_at(mr, addr - mr->iova + mr->skip, size, bus_addrp);
 }
 
 /* Returns the number of runs in the 'size' bytes at 'addr' of 'mr', and stores

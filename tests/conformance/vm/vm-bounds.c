@@ -334,7 +334,7 @@ test_table_bounds(void)
     }
 
     uint64_t n_bytes = dev->n_bytes;
-    dev->n_bytes = VM_MAX_BYTES;
+    dev->n_bytes = 2 * VM_BASE_BYTES;
     CU_ASSERT(vm_driver_create_cq(&r.driver->kernel, 4, &cq) == EREMOTEIO);
     dev->n_bytes = n_bytes;
 }

@@ -353,11 +353,13 @@ test_guest_memory_is_bounded(void)
                                     ->pages[0],
                        .n_pages = 256 },
     };
-    dev->n_bytes += VM_MAX_BYTES - (1 << 20);   /* Saves filling it. */
+    uint64_t limit = VM_BASE_BYTES
+                     + vm_ram_bank_offset(&r.driver->ram, VM_RAM_N_BANKS) / 4;
+    dev->n_bytes += limit - (1 << 20);  /* Saves filling it. */
     for (int i = 0; !error && i < 1000; i++) {
         error = vm_driver_command(r.driver, &command, NULL);
     }
-    REQUIRE(error == EREMOTEIO && bytes_charged(&r) <= VM_MAX_BYTES);
+    REQUIRE(error == EREMOTEIO && bytes_charged(&r) <= limit);
     REQUIRE(vm_host_has_logged(r.vm->host, "fewer or smaller"));
     REQUIRE(conf_roundtrip(&r.p));
 }

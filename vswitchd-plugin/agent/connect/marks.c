@@ -21,7 +21,7 @@
 
 /* While this many packets of a channel wait, it passes no more marks.  The
  * marks of a whole session take half as many. */
-#define MAX_QUEUED (2 * COUNTERS_MAX_ROWS / PORT_MSG_MAX_MARKS)
+#define MAX_QUEUED (COUNTERS_VM_ROWS / PORT_MSG_MAX_MARKS)
 
 /* Converts the marks in 'msg' between host and network order. */
 static void

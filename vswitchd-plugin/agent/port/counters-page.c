@@ -45,9 +45,11 @@ get_row(const struct session *s, uint32_t row)
 /* Makes the page of 's' and stores its memfd, the caller's to close, into
  * '*fdp'.  Returns 0 or a positive errno. */
 int
-counters_page_init(struct session *s, int *fdp)
+counters_page_init(struct session *s, bool is_vm, int *fdp)
 {
-    uint32_t n_rows = MIN(s->port->options.max_qp, COUNTERS_MAX_ROWS);
+    /* A VM's session outlasts a change of max-qp. */
+    uint32_t n_rows = is_vm ? COUNTERS_VM_ROWS
+                            : MIN(s->port->options.max_qp, COUNTERS_MAX_ROWS);
     size_t size = counters_size_with_marks(n_rows);
     int error = memfd_create_sealed("pvrdma-counters", size, fdp);
 

@@ -32,7 +32,7 @@ struct counters_qp {
     unsigned int state, type;   /* As verbs count; 0...15, unchecked. */
 };
 
-int counters_page_init(struct session *, int *fdp);
+int counters_page_init(struct session *, bool is_vm, int *fdp);
 void counters_page_uninit(struct session *);
 
 bool counters_page_take_rows(struct session *, struct lease *);

@@ -47,24 +47,29 @@ guest_memory_init(struct guest_memory *memory)
     return memory->all && memory->empty ? 0 : ENOMEM;
 }
 
+/* Leaves the file's mapping to 'kept', which may be NULL. */
 static void
-close_file(struct guest_file *file)
+close_file(struct guest_file *file, struct ram_mappings *kept)
 {
-    uint8_t *base = atomic_exchange(&file->base, NULL);
+    const struct ram_mapping mapping = {
+        atomic_exchange(&file->base, NULL), file->size, file->st_dev,
+        file->st_ino, file->writable,
+    };
 
-    if (base) {
-        munmap(base, file->size);
+    if (mapping.base) {
+        ram_mappings_put(kept, &mapping);
         close(file->shared.fd);
         munmap(file->shared.dirty, guest_file_dirty_size(file));
     }
 }
 
-/* Unmaps everything.  No thread reads the bus any more. */
+/* No thread reads the bus any more.  The mapping of a file that has shrunk is
+ * only zeros, and of no use to a successor. */
 void
 guest_memory_uninit(struct guest_memory *memory)
 {
     for (size_t i = 0; i < GUEST_MEMORY_MAX_FILES; i++) {
-        close_file(&memory->files[i]);
+        close_file(&memory->files[i], memory->shrunk ? NULL : memory->kept);
     }
     if (memory->bus.map != memory->empty) {
         free((void *) memory->bus.map);
@@ -116,7 +121,7 @@ get_page_size(int fd)
  * it, one of the 'n' 'files', or NULL with errno set. */
 static struct guest_file *
 open_file(struct guest_file files[], size_t n, int fd, uint64_t end,
-          bool writable)
+          bool writable, struct ram_mappings *kept)
 {
     struct guest_file *unused = NULL;
     struct stat st;
@@ -141,9 +146,9 @@ open_file(struct guest_file files[], size_t n, int fd, uint64_t end,
         return NULL;
     }
 
-    void *base = mmap(NULL, st.st_size,
-                      writable ? PROT_READ | PROT_WRITE : PROT_READ,
-                      MAP_SHARED, fd, 0);
+    void *base = ram_mappings_take(kept, &(struct ram_mapping) {
+        NULL, st.st_size, st.st_dev, st.st_ino, writable,
+    }, fd);
     if (base == MAP_FAILED) {
         return NULL;
     }
@@ -182,7 +187,22 @@ int
 guest_memory_open_at(struct guest_memory *memory, size_t index, int fd,
                      bool writable)
 {
-    return open_file(&memory->files[index], 1, fd, 0, writable) ? 0 : errno;
+    return open_file(&memory->files[index], 1, fd, 0, writable, memory->kept)
+           ? 0 : errno;
+}
+
+/* Returns the bytes of the guest's RAM, with what virtio-mem may yet plug. */
+uint64_t
+guest_memory_size(const struct guest_memory *memory)
+{
+    uint64_t size = 0;
+
+    for (size_t i = 0; i < GUEST_MEMORY_MAX_FILES; i++) {
+        const struct guest_file *file = &memory->files[i];
+
+        size += file->base && file->writable ? file->size : 0;
+    }
+    return size;
 }
 
 /* Returns the index of the first range of 'map' that ends after 'addr'. */
@@ -323,7 +343,8 @@ guest_memory_map(struct guest_memory *memory, struct device *device,
     if (fd >= 0) {
         struct guest_file *file = open_file(memory->files,
                                             GUEST_MEMORY_MAX_FILES, fd,
-                                            offset + size, range.writable);
+                                            offset + size, range.writable,
+                                            memory->kept);
         if (!file) {
             return errno;
         }
@@ -376,7 +397,7 @@ guest_memory_unmap(struct guest_memory *memory, struct device *device,
 
     for (size_t i = 0; i < GUEST_MEMORY_MAX_FILES; i++) {
         if (memory->files[i].base && !memory->files[i].n_ranges) {
-            close_file(&memory->files[i]);
+            close_file(&memory->files[i], NULL);
         }
     }
     return 0;

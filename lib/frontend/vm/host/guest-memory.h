@@ -28,6 +28,7 @@
 #include <stdint.h>
 #include <sys/types.h>
 
+#include "frontend/vm/host/ram-mappings.h"
 #include "frontend/vm/host/ram-sharing.h"
 #include "verbs/bus.h"
 
@@ -65,6 +66,7 @@ struct guest_memory {
     bool master;                /* Bus Master Enable is set. */
     bool tracked;               /* As in struct bus_map. */
     struct guest_file files[GUEST_MEMORY_MAX_FILES];
+    struct ram_mappings *kept;  /* As in struct vm_config. */
     dev_t proven_dev;           /* The file of guest_memory_prove()... */
     ino_t proven_ino;           /* ...which QEMU may unmap and map again. */
     _Atomic bool shrunk;        /* An access went past the end of a file. */
@@ -80,6 +82,7 @@ void guest_memory_uninit(struct guest_memory *);
 struct guest_file *guest_file_of(const struct bus_range *);
 int guest_memory_open_at(struct guest_memory *, size_t index, int fd,
                          bool writable);
+uint64_t guest_memory_size(const struct guest_memory *);
 int guest_memory_map(struct guest_memory *, struct device *,
                      const struct vfu_dma_map *, int fd,
                      enum ram_sharing (*look_up)(void *aux, int fd),

@@ -9,6 +9,10 @@
 #include "verbs/mr-fast.h"
 #include "verbs/mr.h"
 
+/* Bytes that a saved device may grow by, for the sake of releases that know no
+ * runs.  They stand for 2 GiB of regions, and for about 40 ms of pause. */
+#define MAX_EXPANSION (4U << 20)
+
 static struct state_event_ring
 describe_event_ring(const struct vm_event_ring *ring)
 {
@@ -114,13 +118,41 @@ describe_qp(const struct vm_qp *qp, struct state_object *saved)
     create->type = qp->type;
 }
 
+/* Returns the bytes that follow the record of 'mr'. */
+size_t
+state_list_size(const struct vm_mr *mr, bool may_have_runs)
+{
+    return may_have_runs && mr->core->runs
+           ? mr->core->n_runs * sizeof *mr->core->runs
+           : mr->up.n_pages * sizeof(uint64_t);
+}
+
+static void
+put_list(const struct vm_mr *mr, bool may_have_runs,
+         struct state_object *saved)
+{
+    const struct mr *core = mr->core;
+    uint64_t *pages = (uint64_t *) (saved + 1);
+
+    saved->has_runs = may_have_runs && core->runs;
+    if (saved->has_runs) {
+        memcpy(saved + 1, core->runs, state_list_size(mr, true));
+        return;
+    }
+    for (uint64_t i = 0; i < mr->up.n_pages; i++) {
+        mr_run_at(core, i * ABI_PAGE_SIZE, 1, &pages[i]);
+    }
+}
+
 /* Adds the record of 'object', whose creation is complete. */
 void
-state_put_object(struct record_writer *w, const struct vm_object *object)
+state_put_object(struct record_writer *w, const struct vm_object *object,
+                 bool may_have_runs)
 {
+    const struct vm_mr *mr = (const struct vm_mr *) object;
     enum state_kind kind = state_kind_of(object);
-    const uint64_t *pages = object->pages;
-    size_t size = object->n_pages * sizeof *pages;
+    size_t size = kind == STATE_MR ? state_list_size(mr, may_have_runs)
+                                   : object->n_pages * sizeof *object->pages;
     struct state_object *saved = record_add(w, kind, object->handle,
                                             sizeof *saved + size);
 
@@ -134,19 +166,20 @@ state_put_object(struct record_writer *w, const struct vm_object *object)
     } else if (kind == STATE_SRQ) {
         describe_srq((const struct vm_srq *) object, &saved->create.srq);
     } else if (kind == STATE_MR) {
-        describe_mr((const struct vm_mr *) object, saved);
-        pages = ((const struct vm_mr *) object)->core->pages;
+        describe_mr(mr, saved);
+        put_list(mr, may_have_runs, saved);
     } else {
         describe_qp((const struct vm_qp *) object, saved);
     }
-    if (size) {
-        memcpy(saved + 1, pages, size);
+    if (object->pages) {
+        memcpy(saved + 1, object->pages, size);
     }
 }
 
 /* Adds the records from STATE_DEVICE to STATE_QP. */
 void
-state_put_objects(struct record_writer *w, const struct vm_device *dev)
+state_put_objects(struct record_writer *w, const struct vm_device *dev,
+                  bool may_have_runs)
 {
     struct state_device *saved = record_add(w, STATE_DEVICE, 0, sizeof *saved);
 
@@ -157,7 +190,7 @@ state_put_objects(struct record_writer *w, const struct vm_device *dev)
         VM_TABLE_FOR_EACH (const struct vm_object, object,
                            state_table_of(dev, kind)) {
             if (object != dev->request.made) {
-                state_put_object(w, object);
+                state_put_object(w, object, may_have_runs);
             }
         }
     }
@@ -169,12 +202,28 @@ is_rounded(uint32_t n_sge)
     return !(n_sge & (n_sge - 1));
 }
 
-/* Returns the lowest version of the format that describes 'dev'. */
+static bool
+needs_runs(const struct vm_device *dev)
+{
+    uint64_t n_saved = 0;
+
+    VM_TABLE_FOR_EACH (const struct vm_mr, mr, &dev->mrs) {
+        if (mr->core) {
+            n_saved += state_list_size(mr, false) - state_list_size(mr, true);
+        }
+    }
+    return n_saved > MAX_EXPANSION;
+}
+
+/* Returns the lowest version of the format that describes 'dev' well. */
 enum state_version
 state_version_of(const struct vm_device *dev)
 {
     bool rounded = true;
 
+    if (needs_runs(dev)) {
+        return STATE_VERSION_RUNS;
+    }
     CM_TABLE_FOR_EACH (cm, &dev->gsi.proxy->table) {
         if (conn_cast(cm)->is_redirected) {
             return STATE_VERSION_REDIRECTS;

@@ -18,8 +18,11 @@ void state_describe_device(const struct vm_device *, struct state_device *);
 const struct vm_table *state_table_of(const struct vm_device *,
                                       enum state_kind);
 enum state_kind state_kind_of(const struct vm_object *);
-void state_put_object(struct record_writer *, const struct vm_object *);
-void state_put_objects(struct record_writer *, const struct vm_device *);
+size_t state_list_size(const struct vm_mr *, bool may_have_runs);
+void state_put_object(struct record_writer *, const struct vm_object *,
+                      bool may_have_runs);
+void state_put_objects(struct record_writer *, const struct vm_device *,
+                       bool may_have_runs);
 enum state_version state_version_of(const struct vm_device *);
 
 #endif /* lib/frontend/vm/journal/describe.h */

@@ -25,6 +25,7 @@
 #include "frontend/vm/net/cm-mad.h"
 #include "frontend/vm/vm-private.h"
 #include "verbs/cq.h"
+#include "verbs/mr.h"
 #include "wire/port-msg-cm.h"
 
 #define STATE_MAGIC 0x4d565650U /* "PVVM" */
@@ -37,7 +38,8 @@ enum state_version {
     STATE_VERSION_ANY_SGE,      /* They need not be.  A loader of version 1
                                  * would round them up, and misread rings. */
     STATE_VERSION_REDIRECTS,    /* It has a struct state_redirected. */
-    STATE_VERSION_LAST = STATE_VERSION_REDIRECTS
+    STATE_VERSION_RUNS,         /* A struct state_object 'has_runs'. */
+    STATE_VERSION_LAST = STATE_VERSION_RUNS
 };
 
 struct state_header {
@@ -106,7 +108,11 @@ struct state_device {
  * and stand for the command's directory. */
 struct state_object {
     uint32_t id;                /* A QP's number or a region's key. */
-    uint16_t gsi_state;         /* Of QP 1: enum qp_state. */
+    union {
+        uint16_t gsi_state;     /* Of QP 1: enum qp_state. */
+        uint16_t has_runs;      /* Of a region: 1 if "struct mr_run"s follow
+                                 * instead. */
+    };
     uint16_t is_dma_key;        /* 'id' is the 'dma_key' of the PD. */
     union state_command {
         uint32_t context;       /* Of a PD. */
@@ -254,6 +260,9 @@ STORED(sizeof(struct state_object) == 72);
 STORED_AT(state_object, gsi_state, 4);
 STORED_AT(state_object, is_dma_key, 6);
 STORED_AT(state_object, create, 8);
+
+STORED(sizeof(struct mr_run) == 16);
+STORED_AT(mr_run, end, 8);
 
 STORED(sizeof(struct state_live_device) == 40);
 STORED_AT(state_live_device, causes, 4);

@@ -227,7 +227,7 @@ write_anew(struct vm_device *dev)
     struct record_writer w = { .bytes = NULL };
 
     put_client_and_ranges(&w, dev);
-    state_put_objects(&w, dev);
+    state_put_objects(&w, dev, true);
     write_log(dev, &w, true);
     dev->journal.device_checksum = 0;
 }
@@ -275,7 +275,7 @@ journal_end_with(struct vm_device *dev, const struct state_record *saved)
     struct record_writer w = { .bytes = NULL };
 
     put_client_and_ranges(&w, dev);
-    state_put_objects(&w, dev);
+    state_put_objects(&w, dev, true);
 
     void *payload = record_add(&w, STATE_SAVED, 0, saved->size);
     if (payload) {
@@ -329,7 +329,7 @@ journal_note_object(const struct vm_object *object, bool exists)
         return;
     }
     if (exists) {
-        state_put_object(&w, object);
+        state_put_object(&w, object, true);
     } else {
         record_add(&w, state_kind_of(object), object->handle, 0);
     }

@@ -13,6 +13,8 @@
 #include "frontend/vm/migration/image.h"
 #include "verbs/qp.h"
 
+#define LONG_LISTS_SIZE (UINT64_C(16) << 20)
+
 static struct migration *
 migration_of(const struct vm_device *dev)
 {
@@ -57,6 +59,23 @@ migration_end_request(struct vm_device *dev)
     }
 }
 
+/* The regions' page lists travel while the VM stands. */
+static void
+warn_of_pause(struct vm_device *dev)
+{
+    uint64_t size = 0;
+
+    VM_TABLE_FOR_EACH (const struct vm_mr, mr, &dev->mrs) {
+        size += mr->core ? state_list_size(mr, true) : 0;
+    }
+    if (size >= LONG_LISTS_SIZE) {
+        vm_device_log(dev, "the guest has registered scattered pages, whose "
+                      "%"PRIu64" MiB of addresses lengthen the VM's pause by "
+                      "about a second for each 100 MiB; have its programs "
+                      "use huge pages", size >> 20);
+    }
+}
+
 /* The hypervisor begins to copy the RAM of the running VM.  Gives now each
  * refusal that can be known. */
 enum refusal
@@ -69,6 +88,7 @@ migration_prepare(struct vm_device *dev)
 
     if (!refusal) {
         vm_device_log(dev, "a migration begins");
+        warn_of_pause(dev);
     }
     return refusal;
 }
@@ -118,6 +138,7 @@ migration_end_pass(struct vm_device *dev, uint64_t n_pages, uint64_t ns)
                       "they have their full rate again; give it more "
                       "bandwidth, or auto-converge");
     }
+    device_limit_intake(dev->core, dev->throttle.rate);
 }
 
 static void
@@ -138,7 +159,6 @@ migration_untrack(struct vm_device *dev)
 }
 
 /* Saving. */
-    device_limit_intake(dev->core, dev->throttle.rate);
 
 enum refusal
 migration_check_writes(const struct vm_device *dev)

@@ -20,8 +20,12 @@
 #define RIGHTS (ACCESS_LOCAL_WRITE | ACCESS_REMOTE_WRITE \
                 | ACCESS_REMOTE_READ | ACCESS_REMOTE_ATOMIC)
 
-/* What the core keeps for each page of a region, at most. */
+/* What the core keeps for each page of a fast region, at most. */
 #define BYTES_PER_PAGE 24
+
+/* A region with shorter runs on average keeps its pages, which are found
+ * without a search. */
+#define MIN_RUN_PAGES 8
 
 /* A context's handle is the index of its UAR page. */
 int
@@ -127,40 +131,81 @@ vm_pd_destroy(struct vm_object *object)
     return error;
 }
 
-/* Completes '*args' from 'create', for 'mr'.  Returns 0 or a positive
- * errno. */
+/* The core checks the order of the saved runs, and that they cover 'mr'. */
+static int
+recall_runs(struct vm_mr *mr, uint32_t n_pages, struct mr_args *args)
+{
+    const struct vm_original *original = &mr->up.dev->request.original;
+
+    if (n_pages > ABI_MAX_PAGES || original->runs[original->n_runs - 1].end
+                                   != (uint64_t) n_pages * ABI_PAGE_SIZE) {
+        return EINVAL;
+    }
+    mr->up.n_pages = n_pages;
+    args->runs = original->runs;
+    args->n_runs = original->n_runs;
+    return vm_object_charge(&mr->up, args->n_runs * sizeof *args->runs);
+}
+
+/* Gives 'args' the pages of 'mr', or their runs.  Those are in '*runsp', which
+ * the caller frees. */
+static int
+read_list(struct vm_mr *mr, const struct abi_create_mr *create,
+          struct mr_args *args, struct mr_run **runsp)
+{
+    int error = vm_object_read_pages(&mr->up, create->directory,
+                                     create->n_pages);
+    if (error) {
+        return error;
+    }
+    args->pages = mr->up.pages;
+    args->n_pages = create->n_pages;
+
+    size_t n = mr_find_runs(args->pages, args->n_pages, NULL);
+    if (n <= args->n_pages / MIN_RUN_PAGES) {
+        args->runs = *runsp = calloc(n + 1, sizeof **runsp);
+        if (!*runsp) {
+            return ENOMEM;
+        }
+        args->n_runs = mr_find_runs(args->pages, args->n_pages, *runsp);
+    }
+    return 0;
+}
+
+/* Completes '*args' from 'create', for 'mr'.  'runsp' is as for read_list().
+ * Returns 0 or a positive errno. */
 static int
 describe_mr(struct vm_mr *mr, const struct abi_create_mr *create,
-            struct mr_args *args)
+            struct mr_args *args, struct mr_run **runsp)
 {
     struct vm_device *dev = mr->up.dev;
-    int error = 0;
 
-    if (create->flags && mr->up.context) {
+    if (!create->flags) {
+        args->kind = MR_PAGES;
+        args->iova = create->start;
+        args->size = create->length;
+        return dev->request.original.n_runs
+               ? recall_runs(mr, create->n_pages, args)
+               : read_list(mr, create, args, runsp);
+    }
+    if (mr->up.context) {
         return command_refuse(dev, EPERM, "a program's PD can have no DMA "
                               "region and no fast region");
     }
     if (create->flags == ABI_MR_DMA) {
         args->kind = MR_DMA;
-    } else if (create->flags == ABI_MR_FAST) {
-        args->kind = MR_FAST;
-        args->n_pages = create->n_pages;
-        error = command_check_limit(dev, "the number of pages",
-                                    create->n_pages, ABI_MAX_FAST_PAGES);
-    } else if (!create->flags) {
-        error = vm_object_read_pages(&mr->up, create->directory,
-                                     create->n_pages);
-        args->kind = MR_PAGES;
-        args->pages = mr->up.pages;
-        args->n_pages = create->n_pages;
-        args->iova = create->start;
-        args->size = create->length;
-    } else {
-        error = command_refuse(dev, EINVAL, "its flags %#"PRIx32" are unknown",
-                               create->flags);
+        return 0;
     }
-    return error ? error
-                 : vm_object_charge(&mr->up, args->n_pages * BYTES_PER_PAGE);
+    if (create->flags != ABI_MR_FAST) {
+        return command_refuse(dev, EINVAL, "its flags %#"PRIx32" are unknown",
+                              create->flags);
+    }
+    args->kind = MR_FAST;
+    args->n_pages = create->n_pages;
+    return command_check_limit(dev, "the number of pages", create->n_pages,
+                               ABI_MAX_FAST_PAGES)
+           ? EINVAL
+           : vm_object_charge(&mr->up, args->n_pages * BYTES_PER_PAGE);
 }
 
 int
@@ -183,13 +228,18 @@ vm_mr_create(struct vm_device *dev)
     struct mr_args args = { .pd = pd->core, .bus = &dev->memory.bus,
                             .access = create->access & RIGHTS,
                             .key = dev->request.original.id, .aux = mr };
-    int error = describe_mr(mr, create, &args);
+    struct mr_run *runs = NULL;
+    int error = describe_mr(mr, create, &args, &runs);
     if (error) {
         return vm_mr_finish(&mr->up, NULL, error);
     }
     mr_reg_async(&args, command_defer(&mr->up));
-    free(mr->up.pages);         /* The core has a copy. */
-    mr->up.pages = NULL;
+    if (mr->up.pages) {
+        vm_object_drop_pages(&mr->up,
+                             runs ? args.n_runs * sizeof *runs
+                                  : args.n_pages * sizeof *args.pages);
+    }
+    free(runs);
     return EINPROGRESS;
 }
 

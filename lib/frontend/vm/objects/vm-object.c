@@ -59,15 +59,33 @@ vm_object_charge(struct vm_object *object, uint64_t n_bytes)
 {
     struct vm_device *dev = object->dev;
 
-    if (n_bytes > VM_MAX_BYTES - dev->n_bytes) {
+    /* Most guests never need the sum of their files. */
+    uint64_t limit = dev->n_bytes + n_bytes <= VM_BASE_BYTES ? VM_BASE_BYTES
+                     : VM_BASE_BYTES
+                       + guest_memory_size(&dev->memory) / VM_RAM_DIVISOR;
+
+    if (dev->n_bytes + n_bytes > limit) {
         return command_refuse(dev, ENOMEM, "the guest's queues and regions "
                               "would take more than %"PRIu64" MiB of the "
-                              "device's memory; use fewer or smaller ones",
-                              VM_MAX_BYTES >> 20);
+                              "device's memory, which is 1 GiB and a quarter "
+                              "of the VM's RAM; use fewer or smaller ones, or "
+                              "give the VM more RAM", limit >> 20);
     }
     dev->n_bytes += n_bytes;
     object->n_bytes += n_bytes;
     return 0;
+}
+
+/* Frees the 'pages' of 'object', of which the core keeps 'n_kept_bytes'. */
+void
+vm_object_drop_pages(struct vm_object *object, uint64_t n_kept_bytes)
+{
+    uint64_t n_freed = object->n_pages * sizeof *object->pages - n_kept_bytes;
+
+    object->dev->n_bytes -= n_freed;
+    object->n_bytes -= n_freed;
+    free(object->pages);
+    object->pages = NULL;
 }
 
 /* Copies the first 'n_pages' addresses of a page directory to the 'pages' of

@@ -114,12 +114,16 @@ load_object(struct vm_device *dev, const struct records *records, size_t i)
                      != (saved->create.qp.type == ABI_QP_GSI))) {
         return EBADMSG;
     }
+    size_t list_size = record->size - sizeof *saved;
+    bool has_runs = record->kind == STATE_MR && saved->has_runs;
     const struct vm_original original = {
         .handle = record->key,
         .id = saved->id,
         .n_qpns = count_run(records, i, saved->id),
         .pages = (const uint64_t *) (saved + 1),
-        .n_pages = (record->size - sizeof *saved) / sizeof(uint64_t),
+        .n_pages = has_runs ? 0 : list_size / sizeof(uint64_t),
+        .runs = (const struct mr_run *) (saved + 1),
+        .n_runs = has_runs ? list_size / sizeof(struct mr_run) : 0,
     };
     struct abi_command command = { .opcode = opcodes[record->kind] };
     memcpy(&command.create_qp, &saved->create, sizeof saved->create);

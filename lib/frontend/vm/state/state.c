@@ -26,10 +26,12 @@ state_freeze(struct vm_device *dev)
 void
 state_save(struct record_writer *saved, struct vm_device *dev)
 {
+    enum state_version version = state_version_of(dev);
+
     records_begin_saved(saved);
-    state_put_objects(saved, dev);
+    state_put_objects(saved, dev, version >= STATE_VERSION_RUNS);
     state_put_live(saved, dev);
-    records_end_saved(saved, state_version_of(dev));
+    records_end_saved(saved, version);
 }
 
 /* Makes 'dev', which has only its session and its doorbell pages, the device
