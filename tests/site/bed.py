@@ -16,8 +16,10 @@ import versions
 from commands import attempt, ctl, on, scaled, vsctl, wait_for
 from ctl import howto_blocks
 from ends import PROGRAMS, RC, End, Pair, UsesArray
+from large_guest import GIB, LargeGuest
 from played_qemu import Mover
 from played_vm import Vm
+from sample_guest import ADDRESS, MAC
 
 SANDBOX = Path(os.environ['PVRDMA_SANDBOX'])
 OLD, NEW = map(versions.from_environment, ('PVRDMA_RELEASED', 'PVRDMA_TODAY'))
@@ -120,10 +122,14 @@ class Guest(End):
         return Vm(str(SANDBOX / host / 'bin/pvrdma-vm'), self.name,
                   self.address, None, host=host)
 
+    def move(self):
+        self.qemu.paths[1] = self.device.socket
+        self.qemu.move()
+
     def migrate(self, host):
         source, self.device = self.device.device, self.start_device(host)
-        self.host, self.qemu.paths[1] = host, self.device.socket
-        self.qemu.move()
+        self.host = host
+        self.move()
         wait_for('the port', lambda: holder_of(self.name) == id_of(host))
         source.terminate()
         assert not source.wait()
@@ -131,6 +137,23 @@ class Guest(End):
 
 class Database(UsesArray, Guest):
     program = ['vm-nvme', 'multipath']
+
+
+class Large(Guest):
+    """Has registered all of its sparse RAM, and is connected to itself."""
+
+    def __init__(self, name, host, other, n_gibs):
+        self.name, self.host, self.address = name, host, ADDRESS
+        ctl(f'--wait=hosts port-add {Database.switch} {name} ip={ADDRESS} '
+            f'mac={MAC} host={id_of(host)},{id_of(other)}')
+        ctl('--wait=hosts sync')
+        self.device = self.start_device(host)
+        self.inside = LargeGuest(self.device.socket, n_gibs * GIB)
+        self.inside.register_gibs(n_gibs)
+
+    def move(self):
+        self.image = self.inside.move(self.device.socket)
+        assert self.image
 
 
 class Site:
@@ -198,6 +221,7 @@ class Site:
         wait_for('the traffic', goes_on, pause_s=GAP_MS / 1000)
         if not has_ended:
             self.vms['db'].check_io()
+            self.vms['large'].inside.check()
 
     def check(self):
         self.check_traffic()
@@ -207,7 +231,8 @@ class Site:
                                f'tcp:10.1.0.{n}:{port}').returncode == 1
         for host in self.hosts:
             wait_for('the doctor on ' + host, lambda host=host: not failures(
-                on(host, 'pvrdma-ctl', 'doctor', check=False)), 30, pause_s=0.5)
+                on(host, 'pvrdma-ctl', 'doctor', check=False)), 30,
+                pause_s=0.5)
 
     def dump(self):
         for host in self.hosts:

@@ -9,8 +9,8 @@ import time
 
 import nvme_array
 import versions
-from bed import (AGENT, NEW, SANDBOX, SERVERS, Database, Guest, Pod, failures,
-                 holder_of, id_of, install, install_anew, sh)
+from bed import (AGENT, NEW, SANDBOX, SERVERS, Database, Guest, Large, Pod,
+                 failures, holder_of, id_of, install, install_anew, sh)
 from commands import attempt, ctl, on, stopped, vsctl, wait_for
 from far import kill
 
@@ -59,6 +59,7 @@ def founding(site):
     nvme_array.admit(Database.switch, [id_of('h1'), id_of('h2')])
     site.vms['db'] = Database('db', 'h1', id_of('h2'))
     site.vms['db'].start_io()
+    site.vms['large'] = Large('large', 'h1', 'h2', 120 if site.is_long else 24)
 
 
 @procedure
@@ -249,7 +250,9 @@ def maintenance(site):
     site.read('maintenance', 'pvrdma-vm@vm1')   # migrate() starts the device.
     follow('doctor vm1')
     virsh('h2')
-    site.vms['db'].migrate('h2')
+    for name in 'db', 'large':
+        site.vms[name].migrate('h2')
+    assert len(site.vms['large'].image) < 1 << 20
     for host in 'h1', 'h2':
         vsctl('--no-wait add-port dvs0 both -- set Interface both type=pvrdma',
               host=host)
