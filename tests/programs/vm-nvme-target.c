@@ -186,7 +186,7 @@ execute(struct queue *q, size_t slot, size_t capsule_size)
             && (size > MAX_IO_SIZE || offset > DISK_SIZE - size))) {
         respond(q, slot, INVALID_FIELD);
     } else if (command->opcode == NVME_FABRICS) {
-        if (size == sizeof(struct nvme_connect_data)) {
+        if (size == sizeof(struct nvme_connect_data) && !is_inline) {
             fetch(q, slot, &q->slots, slot * SLOT_SIZE + SLOT_CONNECT);
         } else {
             respond(q, slot, 0);

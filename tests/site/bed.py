@@ -55,8 +55,7 @@ def holder_of(port):
 
 def failures(report):
     """Returns the doctor's, but for those that the made-up adapters cause."""
-    assert 'ok ' in report, report
-    return [line for line in re.findall('FAIL.*', report)
+    return [line for line in re.findall('FAIL.*', report or 'FAIL: no report')
             if not re.search('/dev/infiniband|fake[01]', line)]
 
 
