@@ -34,7 +34,8 @@ SOCKETS = {'vfio-user': '', 'nic': '.net', 'carrier': '.vhu', 'qtest': '.pci'}
 
 
 class Qemu:
-    def __init__(self, path, ram=b'', size=RAM_SIZE):
+    def __init__(self, path, ram=b'', size=None):
+        size = size or RAM_SIZE
         self.sockets = {name: connect(path + suffix)
                         for name, suffix in SOCKETS.items()}
         self.ram_fd = os.memfd_create('guest-ram', os.MFD_ALLOW_SEALING)
