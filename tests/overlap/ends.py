@@ -26,7 +26,7 @@ Counts = collections.namedtuple(
     'Counts', 'counter status posted done sends adds recvs got wrong')
 
 
-def add_port(switch, name, *hosts):
+def add_port(name, *hosts, switch='dvs0'):
     """Returns the port's address."""
     address = f'10.9.0.{next(NUMBERS)}'
     ctl(f'--wait=hosts port-add {switch} {name} ip={address} '
@@ -51,7 +51,7 @@ class End(Child):
 
     def __init__(self, name, *hosts):
         self.name, self.host = name, hosts[0]
-        self.address = add_port(self.switch, name, *hosts)
+        self.address = add_port(name, *hosts, switch=self.switch)
         self.lock = threading.RLock()
 
     def launch(self, *argv):

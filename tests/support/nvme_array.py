@@ -5,9 +5,12 @@ import contextlib
 import ipaddress
 import os
 import subprocess
+import sys
+from pathlib import Path
 
-from commands import ctl, on, wait_for
-from machines import fabric
+sys.path.append(str(Path(__file__).resolve().parents[2] / 'utilities'))
+from commands import ctl, on, wait_for  # noqa: E402
+from machines import fabric  # noqa: E402
 
 NETS = '192.0.2', '198.51.100'          # Of the adapters fake0 and fake1.
 PATHS = [f'{net}.{n}' for net in NETS for n in (50, 51)]
