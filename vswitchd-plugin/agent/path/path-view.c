@@ -42,11 +42,11 @@ path_view_uninit(struct path_view *view)
     struct path_native_node *n;
     struct path_gid *g;
 
-    HMAP_FOR_EACH_POP (g, node, &view->gids) {
+    HMAP_FOR_EACH_SAFE (g, node, &view->gids) {
         free(g);
     }
     hmap_destroy(&view->gids);
-    HMAP_FOR_EACH_POP (n, node, &view->natives) {
+    HMAP_FOR_EACH_SAFE (n, node, &view->natives) {
         free(n);
     }
     hmap_destroy(&view->natives);

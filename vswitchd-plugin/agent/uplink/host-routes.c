@@ -168,9 +168,11 @@ forget_all(void)
 {
     struct entry *e = NULL;
 
-    HMAP_FOR_EACH_POP (e, node, &entries) {
+    HMAP_FOR_EACH_SAFE (e, node, &entries) {
         free(e);
     }
+    hmap_destroy(&entries);
+    hmap_init(&entries);
 }
 
 /* 'from' and 'to' are of one family. */
@@ -252,8 +254,6 @@ void
 host_routes_destroy(void)
 {
     forget_all();
-    hmap_destroy(&entries);
-    hmap_init(&entries);
     if (watch_fd >= 0) {
         close(watch_fd);
         watch_fd = -1;
