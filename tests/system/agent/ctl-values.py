@@ -160,6 +160,7 @@ def every_command():
     os.makedirs(os.path.join(os.environ['OVS_RUNDIR'], 'pvrdma', 'p'))
     walked = {'doctor', 'host-join', 'host-leave',      # See join.py.
               'bundle',                                 # See monitoring.py.
+              'host-ok-to-stop',            # See vm-gateway-fabrics.py.
               'vm-attach', 'vm-detach'}                 # See tests/attach.
     write_file()
     for line in COMMANDS.split(';'):

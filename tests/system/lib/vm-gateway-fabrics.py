@@ -5,6 +5,7 @@
 usage: vm-gateway-fabrics.py TEST...
 """
 import contextlib
+import json
 import os
 import signal
 import sys
@@ -70,8 +71,9 @@ class Guest(GatewayGuest):
 
 
 def obstacles(host):
-    done = try_ctl('host-ok-to-stop', host)
+    done = try_ctl('--format=json', 'host-ok-to-stop', host)
     assert done.returncode == bool(done.stderr), done
+    assert done.returncode or json.loads(done.stdout) is not None
     return done.stderr
 
 
