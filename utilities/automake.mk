@@ -343,6 +343,7 @@ dist_versus_DATA = \
 	utilities/bench/versus/apps.py \
 	utilities/bench/versus/beds.py \
 	utilities/bench/versus/catalog.py \
+	utilities/bench/versus/computing.py \
 	utilities/bench/versus/counters.py \
 	utilities/bench/versus/delay.py \
 	utilities/bench/versus/link.py \
@@ -351,7 +352,7 @@ dist_versus_DATA = \
 pkglibexec_PROGRAMS += utilities/pvrdma-echo
 utilities_pvrdma_echo_CPPFLAGS = -D_GNU_SOURCE
 utilities_pvrdma_echo_SOURCES = utilities/bench/pvrdma-echo.c
-utilities_pvrdma_echo_LDADD = -lrdmacm -libverbs
+utilities_pvrdma_echo_LDADD = -lrdmacm -libverbs -lpthread
 
 # For the systemd units.
 dist_pkglibexec_SCRIPTS = \

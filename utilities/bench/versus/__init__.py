@@ -6,6 +6,7 @@
     catalog.py    the programs' names, and the user's choice
     programs.py   small programs, and how to read their figures
     allreduce.py  a rank of one of them
+    computing.py  a rank of two others
     apps.py       whole applications
     beds.py       the sandbox, and the places of the two ends in it
     link.py       a rate and a round trip between the hosts

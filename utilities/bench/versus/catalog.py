@@ -14,6 +14,7 @@ class Program(NamedTuple):
     needs: dict[str, str]       # Commands, and their packages.
     n: int = 0                  # Connections or ranks.
     counts: range = range(0)    # What may follow the name.
+    subject: int = 0            # The figure that the ratio compares.
 
 
 QPERF = {'qperf': 'qperf'}
@@ -31,12 +32,22 @@ PROGRAMS = {
                       programs.qperf(run, 'bw', 65536, False), QPERF),
     'epoll': Program('epoll, {} connections', programs.echo, {}, 1,
                      CONNECTIONS),
+    'blocks': Program('epoll, a handler blocks', lambda run, _:
+                      programs.slow_handler(run, 'blocks'), {}),
+    'computes': Program('epoll, a handler computes', lambda run, _:
+                        programs.slow_handler(run, 'computes'), {}),
+    'quiet': Program('quiet server, {} idle', programs.quiet, {}, 0,
+                     range(500), subject=1),
     'connect': Program('set-up, {} connections', programs.connect, {}, 200,
                        CONNECTIONS),
     'mpi': Program('MPI ping-pong 8 B', lambda run, _: programs.netpipe(run),
                    {'NPopenmpi': 'netpipe-openmpi'}),
     'allreduce': Program('MPI allreduce 1 MiB',
                          lambda run, _: programs.allreduce(run), MPI),
+    'send': Program('MPI send, peer computes', lambda run, _:
+                    programs.computing(run, 'send'), MPI),
+    'burst': Program('MPI burst, peer computes', lambda run, _:
+                     programs.computing(run, 'burst'), MPI),
     'bulk': Program('bulk data, {} connections', programs.writers,
                     {'ib_write_bw': 'perftest', 'iperf3': 'iperf3'}, 8,
                     range(2, 129)),
@@ -52,7 +63,8 @@ PROGRAMS = {
 
 GROUPS = {
     'default': 'block poll stream epoll epoll4 epoll50 mpi allreduce'.split(),
-    'apps': 'hpcc lammps valkey1 valkey fio'.split(),
+    'apps': 'hpcc2 hpcc lammps valkey1 valkey fio'.split(),
+    'pauses': 'send burst blocks computes quiet quiet200'.split(),
     'connections': [f'epoll{1 << i}' for i in range(7)],
     'ranks': [f'lammps{2 << i}' for i in range(4)],
 }

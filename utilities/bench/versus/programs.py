@@ -3,6 +3,7 @@
 """The programs.  Each function runs one once, over TCP or over the device."""
 import contextlib
 import itertools
+import math
 import os
 import re
 import shlex
@@ -15,10 +16,12 @@ from . import Error
 from .beds import TIMEOUT_S, Bed, End, await_text
 from .counters import Counters
 
-# For each message: its time and the values of Counters.read().
+# For each message: its time and the values of Counters.read().  Where latency
+# is the subject, its 99th percentile follows.
 Figures = list[float]
 
 SUMMARY = r'(\d+) messages in ([\d.]+) s'
+LATENCY = SUMMARY + r'\nmedian ([\d.]+) s, 99th percentile ([\d.]+)'
 tcp_ports = itertools.count(20000)
 
 
@@ -93,26 +96,52 @@ def qperf(run: Run, test: str, size: int, polls: bool) -> Figures:
                        counts)
 
 
-def measure_echo(run: Run, n_connections: int, seconds: float, begin: str,
-                 end: str) -> tuple[list[float], list[float]]:
+@contextlib.contextmanager
+def echo_server(run: Run, shape: str,
+                n_connections: int) -> Iterator[tuple[IO[str], list[str]]]:
+    """Yields the server's output, and the client's command without seconds."""
     client, server = run.bed
-    words = (run.echo, 'verbs' if run.rdma else 'tcp', server.address,
+    words = (run.echo, shape, 'verbs' if run.rdma else 'tcp', server.address,
              next(tcp_ports), n_connections)
     with started(run.at(server, *words)) as (output, _):
         read_until(output, 'listening')
-        return measure(run, run.at(client, *words, seconds), begin, end)
+        yield output, run.at(client, *words)
+
+
+def measure_latency(run: Run, command: list[str]) -> Figures:
+    """The time is the median of the messages that the program has timed."""
+    (n, _, median, p99), counts = measure(run, command, 'running', LATENCY)
+    return [*per_message(n, median * n, counts), p99 * 1e6]
 
 
 def echo(run: Run, n_connections: int) -> Figures:
-    (n, seconds), counts = measure_echo(run, n_connections, 1, 'running',
-                                        SUMMARY)
-    return per_message(n, seconds, counts)
+    is_latency = n_connections == 1
+    with echo_server(run, 'steady', n_connections) as (_, client):
+        (n, seconds, *times), counts = measure(
+            run, client + ['1'], 'running', LATENCY if is_latency else SUMMARY)
+    return per_message(n, seconds, counts) + [p99 * 1e6 for p99 in times[1:]]
+
+
+def slow_handler(run: Run, shape: str) -> Figures:
+    """Times a message for a second thread, while the handler is slow."""
+    with echo_server(run, shape, 2) as (_, client):
+        return measure_latency(run, client + ['1'])
+
+
+def quiet(run: Run, n_idle: int) -> Figures:
+    """The counts are the server's own, for a request."""
+    with echo_server(run, 'quiet', n_idle + 1) as (output, client):
+        us, *_, p99 = measure_latency(run, client + ['2'])
+        n, seconds, wake_ups = read_until(
+            output, r'(\d+) requests took ([\d.]+) s and (\d+)')
+    return [us, *per_message(n, seconds, [math.nan, wake_ups]), p99]
 
 
 def connect(run: Run, n_connections: int) -> Figures:
     """The figures are for one connection, with its queues and its region."""
-    (seconds,), counts = measure_echo(run, n_connections, 0.01, 'connecting',
-                                      r'connected in (\S+)')
+    with echo_server(run, 'steady', n_connections) as (_, client):
+        (seconds,), counts = measure(run, client + ['0.01'], 'connecting',
+                                     r'connected in (\S+)')
     return per_message(n_connections, seconds, counts)
 
 
@@ -158,6 +187,12 @@ def allreduce(run: Run) -> Figures:
     (n, seconds), counts = measure(run, mpirun(run, sys.executable, str(rank)),
                                    'running', SUMMARY)
     return per_message(n, seconds, counts)
+
+
+def computing(run: Run, exchange: str) -> Figures:
+    rank = Path(__file__).with_name('computing.py')
+    return measure_latency(run,
+                           mpirun(run, sys.executable, str(rank), exchange))
 
 
 def writers(run: Run, n_connections: int) -> Figures:

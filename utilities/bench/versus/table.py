@@ -22,7 +22,10 @@ LOADS = ('idle', 'busy')
 TITLES = {'host': 'One host', 'hosts': 'Two hosts',
           'pods': 'Pods of two hosts', 'idle': 'idle',
           'busy': 'beside computing work'}
-COLUMNS = ('time, us', 'processor, us', 'system calls', 'switches')
+COLUMNS = ('time, us', 'processor, us', 'system calls', 'switches',
+           'p99, us')
+QUIET = ("A quiet server's counts are its own, for a request, and its ratio "
+         'is that of\nthe processor times.\n')
 
 
 class Choice(NamedTuple):
@@ -82,7 +85,7 @@ def compare(program: Program, run: Run, n_rounds: int) -> str:
         [program.run(run._replace(rdma=rdma), program.n)
          for rdma in (False, True)]
         for _ in range(n_rounds))))
-    return f'{tcp[0] / ours[0]:6.2f}' + ''.join(
+    return f'{tcp[program.subject] / ours[program.subject]:6.2f}' + ''.join(
         f' {cell(a):>7} {cell(b):>6}' for a, b in zip(tcp, ours))
 
 
@@ -114,7 +117,8 @@ def print_table(bindir: Path, echo: Path, choice: Choice, n_rounds: int,
         print(f"Medians of {n_rounds} rounds, for each message.  The ratio is "
               "TCP's time by the device's.\nThe counts include both ends and "
               'all daemons' + ('; they need root' * (-1 in counters.fds))
-              + '.\n\n' + ' ' * 33 + ''.join(f'{one:>15}' for one in COLUMNS)
+              + '.\n' + QUIET * any(one.subject for one, _ in choice.programs)
+              + '\n' + ' ' * 33 + ''.join(f'{one:>15}' for one in COLUMNS)
               + f'\n{"ratio":>33}' + f'{"TCP":>8}{"device":>7}' * len(COLUMNS))
         for load, place in itertools.product(choice.loads, choice.places):
             for pid in loops if load == 'busy' else []:
