@@ -6,6 +6,8 @@ noinst_LTLIBRARIES += libpvrdma-base.la
 libpvrdma_base_la_CPPFLAGS = $(PV_CPPFLAGS)
 libpvrdma_base_la_CFLAGS = $(AM_CFLAGS) -fvisibility=hidden
 libpvrdma_base_la_SOURCES = \
+	lib/base/absence.c \
+	lib/base/absence.h \
 	lib/base/clock.h \
 	lib/base/complain.c \
 	lib/base/complain.h \
@@ -263,6 +265,7 @@ libpvrdma_la_SOURCES = \
 	lib/verbs/cq.c \
 	lib/verbs/cq.h \
 	lib/verbs/cursor.h \
+	lib/verbs/deferral.h \
 	lib/verbs/device-private.h \
 	lib/verbs/device.c \
 	lib/verbs/device.h \

@@ -14,11 +14,6 @@
 #include "verbs/device-private.h"
 #include "verbs/lane.h"
 
-/* Who is awake for longer than this for each look that he takes at a lane
- * leaves it to the background thread meanwhile: peers may read and write his
- * memory, and he would not hear of it. */
-#define MAX_AWAY_NS (100 * CLOCK_NS_PER_US)
-
 /* How often a CQ of a lane is armed, without anybody sleeping over the lane,
  * until nobody is expected to do so any more. */
 #define ARMINGS 16
@@ -32,34 +27,61 @@
 /* Looks in a row, some 20 us, for room that nobody tells of. */
 #define WAIT_LOOKS 32
 
-/* Makes '*await' one without CQs, for a thread that had an event 'away_ns' ago
- * and wants another; 0: it has slept since. */
+/* Makes '*await' one without CQs, for a thread whose last wait ended 'away_ns'
+ * ago, and which has taken 'n_taken' events from it; 0: the wait goes on. */
 void
-await_init(struct await *await, uint64_t away_ns)
+await_init(struct await *await, uint64_t away_ns, unsigned int n_taken)
 {
-    await->n = await->n_looks = await->n_events = 0;
+    await->n = await->kept = await->n_looks = await->n_events = 0;
     await->is_loop = false;
     await->has_slept = !away_ns;
     await->away_ns = away_ns;
+    await->n_taken = n_taken;
     await->timeout_ns = -1;
 }
 
-/* Notes that the caller waits on 'lane', and whether it is expected back soon
- * after its next event. */
+static bool
+keeps(const struct await *await, unsigned int i)
+{
+    return await->kept >> i & 1;
+}
+
+/* Notes that the caller waits on 'lane', and is expected back soon after its
+ * next event. */
 static void
 await_note_sleeper(const struct await *await, struct lane *lane)
 {
     struct lane_sleep *sleep = &lane->sleep;
-    uint32_t n = atomic_load_explicit(&lane->polls, memory_order_relaxed)
-                 - atomic_load_explicit(&sleep->polls, memory_order_relaxed);
-    bool soon = await->away_ns <= (n + UINT64_C(1)) * MAX_AWAY_NS;
 
     atomic_store_explicit(&sleep->sleeper, spread_self(),
                           memory_order_relaxed);
-    atomic_store_explicit(&sleep->n_armings, soon ? ARMINGS : 0,
-                          memory_order_relaxed);
+    atomic_store_explicit(&sleep->n_armings, ARMINGS, memory_order_relaxed);
     atomic_store_explicit(&sleep->is_loop, await->is_loop,
                           memory_order_relaxed);
+}
+
+/* Returns the polls of 'lane' since the last call. */
+static uint32_t
+take_polls(struct lane *lane)
+{
+    uint32_t now = atomic_load_explicit(&lane->polls, memory_order_relaxed);
+    uint32_t last = atomic_load_explicit(&lane->sleep.polls,
+                                         memory_order_relaxed);
+
+    atomic_store_explicit(&lane->sleep.polls, now, memory_order_relaxed);
+    return now - last;
+}
+
+/* Tells 'lane' how long the caller has been away. */
+void
+await_note_return(const struct await *await, struct lane *lane)
+{
+    uint32_t n_polls = take_polls(lane);
+
+    lane_note_call(lane);
+    deferral_note_return(&lane->deferral, await->away_ns,
+                         n_polls > await->n_taken ? n_polls : await->n_taken,
+                         await->n_taken);
 }
 
 /* Returns false if 'await' has no room for 'lane'. */
@@ -76,6 +98,12 @@ await_add_lane(struct await *await, struct lane *lane)
     }
     if (i == AWAIT_MAX_LANES) {
         return false;
+    }
+    await_note_return(await, lane);
+    if (deferral_may_keep_lane(&lane->deferral)) {
+        await->kept |= 1U << i;
+    } else {
+        await_leave_lane(lane);
     }
     await->fds[i].fd = -1;
     await->lanes[await->n++] = lane;
@@ -159,6 +187,7 @@ prepare(struct lane *lane, struct pollfd *fd)
     /* See "Sleeping" in progress.rst for why to look again after a tick. */
     bool sure = !lane->ring || lane->sleep.heard == lane->n_heard;
 
+    lane_note_call(lane);
     lane_flush(lane);
     lane_push(lane);
     if (lane->held_up) {
@@ -217,10 +246,7 @@ await_progress(struct await *await, struct lane *lane,
         /* It may not have heard of what came. */
         *kickp = !lane_is_polled(lane);
     }
-    atomic_store_explicit(&lane->sleep.polls,
-                          atomic_load_explicit(&lane->polls,
-                                               memory_order_relaxed),
-                          memory_order_relaxed);
+    take_polls(lane);
     return n;
 }
 
@@ -272,6 +298,19 @@ take(struct await *await, struct lane *lane, struct pollfd *fd, bool *kickp)
            : alive && await_get_fd(lane) >= 0 ? prepare(lane, fd) : -1;
 }
 
+/* Returns true if 'lane' is now held.  A loop's wait may be inside a verb that
+ * holds the lane: in a signal handler, or in an adapter's library. */
+static bool
+lock_lane(const struct await *await, struct lane *lane) PV_TRY(lane->lock)
+    PV_NO_ANALYSIS
+{
+    if (await->is_loop) {
+        return spin_wait(&lane->lock);
+    }
+    spin_lock(&lane->lock);
+    return true;
+}
+
 /* Takes what has come, until there is an event, and prepares the next sleep.
  * await_sleep() or await_end() follows. */
 void
@@ -282,6 +321,9 @@ await_serve(struct await *await)
     await->timeout_ns = -1;
     for (unsigned int i = 0; i < await->n; i++) {
         struct lane *lane = await->lanes[i];
+        if (!keeps(await, i)) {
+            continue;
+        }
         if (!await->timeout_ns) {       /* Not now, but as before. */
             if (await->away_ns
                 && atomic_load_explicit(&lane->sleep.n_armings,
@@ -294,7 +336,10 @@ await_serve(struct await *await)
         bool kick = false;
 
         lane_needs_visit(lane, &has_asked);
-        spin_lock(&lane->lock);
+        if (!lock_lane(await, lane)) {
+            await_leave_lane(lane);
+            continue;
+        }
         if (await_get_fd(lane) >= 0) {
             if (await->away_ns) {
                 await_note_sleeper(await, lane);
@@ -310,14 +355,31 @@ await_serve(struct await *await)
 
 /* From now on the caller's armings hand 'lane' over. */
 static void
-stop_expecting_loop(struct lane *lane)
+stop_expecting(struct lane *lane)
 {
-    if (lane_is_of_loop(lane)) {
+    if (atomic_load_explicit(&lane->sleep.sleeper, memory_order_relaxed)
+        == spread_self()) {
         atomic_store_explicit(&lane->sleep.n_armings, 0, memory_order_relaxed);
     }
 }
 
-/* As await_look(), for one 'lane', which is held. */
+/* As await_look(), for a 'lane' that is held, and that the caller does not
+ * keep.  Its peer wakes the progress thread in any case. */
+static bool
+glance_at_lane(struct await *await, struct lane *lane, bool *kickp)
+{
+    struct cq_poller poller = { .n = INT_MAX };
+
+    if (await_get_fd(lane) < 0 || has_sleeper(lane) || await_is_busy(lane)) {
+        return false;
+    }
+    lane_visit(lane, &poller);
+    await->n_events += poller.got;
+    *kickp = lane_is_unattended(lane);
+    return true;
+}
+
+/* As await_look(), for a 'lane' that is held, and that the caller keeps. */
 static bool
 look_at_lane(struct await *await, struct lane *lane, bool *kickp)
 {
@@ -327,7 +389,7 @@ look_at_lane(struct await *await, struct lane *lane, bool *kickp)
         lane_push(lane);        /* The replies of the last round. */
     }
     if (await_get_fd(lane) < 0 || has_sleeper(lane)) {
-        stop_expecting_loop(lane);
+        stop_expecting(lane);
         return false;
     }
 
@@ -359,7 +421,8 @@ await_look(struct await *await)
             lane_pause(lane);
             continue;
         }
-        may_spin &= look_at_lane(await, lane, &kick);
+        may_spin &= keeps(await, i) ? look_at_lane(await, lane, &kick)
+                                    : glance_at_lane(await, lane, &kick);
         await_unlock(lane, kick);
     }
     if (await->is_loop) {
@@ -403,6 +466,7 @@ await_sleep(struct await *await, int fd, uint64_t max_ns)
     pthread_cleanup_push(wake_up, await);
     n = ppoll(await->fds, await->n + 1, &timeout, NULL);
     pthread_cleanup_pop(true);
+    absence_note_sleep();
     return n < 0 ? errno == EINTR : !last->revents;
 }
 
@@ -411,7 +475,7 @@ await_sleep(struct await *await, int fd, uint64_t max_ns)
 void
 await_leave_lane(struct lane *lane)
 {
-    stop_expecting_loop(lane);
+    stop_expecting(lane);
     if (lane_hand_over(lane, HAND_OVER_SILENCE)) {
         device_kick(lane->device);
     }
@@ -424,6 +488,18 @@ await_leave(struct await *await)
     await_end(await);
     for (unsigned int i = 0; i < await->n; i++) {
         await_leave_lane(await->lanes[i]);
+    }
+}
+
+/* The caller has taken an event of 'cq'. */
+void
+await_note_cq_event(const struct cq *cq, uint64_t now_ns)
+{
+    uint32_t n = 0;
+    const struct cq_lanes *lanes = cq_get_lanes(cq, &n);
+
+    for (uint32_t i = 0; i < n && n <= AWAIT_MAX_LANES; i++) {
+        deferral_note_event(&lanes->entries[i].lane->deferral, now_ns);
     }
 }
 
@@ -443,7 +519,6 @@ await_begin_round(struct await *await, unsigned int n_ready)
             sleep->n_armings += await->n_events + n_older;
             if (sleep->n_events > 1) {
                 sleep->n_events += n_older;
-                sleep->has_gathered = true;
             }
         }
     }

@@ -14,6 +14,10 @@
  * therefore depends on the waiting thread, which may be cancelled or stay
  * away.
  *
+ * The thread keeps a lane in this way only while that pays (deferral.h).
+ * Otherwise the lane stays with the progress thread, and the waiting thread
+ * merely looks at it while it spins.
+ *
  * Three kinds of lane stay with the progress thread, which alone hears of
  * their messages: those of an adapter, those of a process with itself, and
  * those that share a doorbell.
@@ -23,7 +27,7 @@
  *
  * Place: between a front end's waiting call and lane_visit().
  *
- *     await_init(&await, away_ns);
+ *     await_init(&await, away_ns, n_taken);
  *     for each armed CQ:  await_add(&await, cq)
  *     while (no event && the waiter spins && await_look(&await))
  *     do {
@@ -37,30 +41,29 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#include "base/clock.h"
+#include "verbs/deferral.h"
 
 struct cq;
 struct lane;
 
 #define AWAIT_MAX_LANES 8
 
-/* How long a waiting thread serves.  This exceeds the scheduler's tick, so
- * that a sleep need not reprogram the timer. */
-#define AWAIT_SERVE_NS (5 * CLOCK_NS_PER_MS)
-
 struct await {
     struct lane *lanes[AWAIT_MAX_LANES];
     unsigned int n;
+    unsigned int kept;          /* A bit for each of 'lanes' that it keeps. */
     unsigned int n_looks;       /* Calls of await_look(). */
     unsigned int n_events;      /* That the visits have given. */
     bool is_loop;               /* Set after await_init(). */
     bool has_slept;             /* So doorbells may have rung. */
-    uint64_t away_ns;           /* Spent on the last event; 0: noted. */
+    uint64_t away_ns;           /* Since the last wait; 0: it goes on. */
+    unsigned int n_taken;       /* Events that were handled in that time. */
     int64_t timeout_ns;         /* For the next sleep; -1: none. */
     struct pollfd fds[AWAIT_MAX_LANES + 1];     /* The last is not ours. */
 };
 
-void await_init(struct await *, uint64_t away_ns);
+void await_init(struct await *, uint64_t away_ns, unsigned int n_taken);
+void await_note_return(const struct await *, struct lane *);
 bool await_add(struct await *, const struct cq *);
 bool await_add_lane(struct await *, struct lane *);
 bool await_look(struct await *);
@@ -69,6 +72,7 @@ void await_end(struct await *);
 bool await_sleep(struct await *, int fd, uint64_t max_ns);
 void await_leave(struct await *);
 void await_leave_lane(struct lane *);
+void await_note_cq_event(const struct cq *, uint64_t now_ns);
 
 /* For event loops. */
 void await_begin_round(struct await *, unsigned int n_ready);

@@ -12,7 +12,6 @@
 
 #include "base/clock.h"
 #include "base/wake.h"
-#include "progress/await.h"
 #include "progress/progress.h"
 #include "rc/requester.h"
 #include "transport/transport-provider.h"
@@ -301,7 +300,7 @@ grace_ns(const struct lane_watch *w)
     int ms = server == SERVER_POLLER ? polled_timeout_ms(w, w->judged_ns)
                                      : BACKGROUND_TICK_MS;
 
-    return server == SERVER_SLEEPER ? AWAIT_SERVE_NS : ms * CLOCK_NS_PER_MS;
+    return server == SERVER_SLEEPER ? DEFERRAL_SERVE_NS : ms * CLOCK_NS_PER_MS;
 }
 
 /* Finds out whether pollers have 'lane': see "The progress thread" in
@@ -324,9 +323,7 @@ judge_pollers(struct lane_watch *w, uint64_t now)
     enum server before = lane_change_server(lane, check);
 
     w->seen_polls = polls;
-    /* Gathered replies must not wait long for a handler that is slow. */
-    if (atomic_exchange(&lane->sleep.has_gathered, false)
-        || !server_is_program(before)) {
+    if (!server_is_program(before) || !deferral_pays(&lane->deferral)) {
         w->left_ns = now;
     }
     if (check != SERVER_CHECK_EARLY || server_is_recalled(before)) {

@@ -69,5 +69,6 @@ doze(const struct cq *cq)
         result = DOZE_WOKEN;
     }
     atomic_fetch_sub(&device->streams.n_sleepers, 1);
+    absence_note_sleep();
     return result;
 }

@@ -357,6 +357,18 @@ has_work(const struct lane *lane)
            || lane->ack_is_awaited || !list_is_empty(&lane->turns);
 }
 
+/* The program has taken a request from the stream of 'lane', and the peer
+ * waits for the ACK.  Leaves that to the program's reply, if that pays. */
+static void
+defer_ack(struct lane *lane)
+{
+    if (!deferral_pays(&lane->deferral)) {
+        lane_flush(lane);
+        lane_push(lane);
+    }
+    lane_note_deferred(lane);
+}
+
 /* As lane_visit(), for a lane without a ring. */
 static PV_NOINLINE unsigned int
 visit_other(struct lane *lane, struct cq_poller *poller)
@@ -367,6 +379,9 @@ visit_other(struct lane *lane, struct cq_poller *poller)
     lane_set_readable(lane, false);
     if (PV_UNLIKELY(!t)) {
         return lane->offload ? lane->offload->progress(lane, poller) : 0;
+    }
+    if (poller) {
+        lane_note_call(lane);
     }
     t->got = false;
     if (PV_UNLIKELY(lane_stream_is_over(lane))) {
@@ -379,6 +394,10 @@ visit_other(struct lane *lane, struct cq_poller *poller)
     unsigned int n = PV_UNLIKELY(t->packets != NULL)
                      ? lane_packets_progress(lane, poller)
                      : serve_messages(lane, poller);
+    if (poller && lane->ack_is_awaited && lane_is_in_set(lane)
+        && !lane->volley.on) {
+        defer_ack(lane);
+    }
     if (lane->stream.fd >= 0) {
         /* After a message, the transport's buffer may hold further ones. */
         lane_want_visits(lane, n || has_work(lane) || !lane_is_in_set(lane));

@@ -236,6 +236,8 @@ device_new_lane(struct device *device, struct lane **lanep)
             lane->spread.score = lane->spread.n_periods = 0;
             lane->spread.user = 0;
             volley_reset(&lane->volley);
+            deferral_reset(&lane->deferral);
+            lane->deferred_ns = 0;
         }
         spin_unlock(&lane->lock);
         if (unused) {

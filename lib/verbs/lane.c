@@ -97,6 +97,17 @@ lane_hand_over(struct lane *lane, enum hand_over_cause cause)
     return true;
 }
 
+/* A call ends with output on 'lane' that waits for the next one, or could
+ * have.  A VM's poller is the library's own thread, which never stays away. */
+void
+lane_note_deferred(struct lane *lane)
+{
+    if (!lane->device->attach.is_vm) {
+        atomic_store_explicit(&lane->deferred_ns, absence_begin(),
+                              memory_order_relaxed);
+    }
+}
+
 /* Lets the background thread know, or no longer, when the peer of 'lane',
  * which is held, rings; in any case, when it hangs up. */
 void

@@ -28,11 +28,13 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "base/absence.h"
 #include "base/clock.h"
 #include "base/list.h"
 #include "base/spinlock.h"
 #include "transport/ring.h"
 #include "transport/transport-provider.h"
+#include "verbs/deferral.h"
 #include "verbs/pacer.h"
 #include "verbs/room.h"
 #include "verbs/server.h"
@@ -176,8 +178,6 @@ struct lane_sleep {
     _Atomic uint32_t polls;     /* The lane's 'polls' after his last look. */
     _Atomic bool is_loop;       /* That thread is an event loop... */
     _Atomic uint32_t n_events;  /* ...and has yet to take so many events. */
-    _Atomic bool has_gathered;  /* The loop has had several at once since the
-                                 * progress thread's last check. */
 
     /* Guarded by the lane's lock. */
     uint32_t heard;             /* The lane's 'n_heard' then. */
@@ -301,6 +301,9 @@ struct lane {
     bool rung;                  /* Someone asks us to serve it. */
     bool guarded;               /* 'asleep' was set. */
 
+    struct deferral deferral;
+    _Atomic uint64_t deferred_ns;       /* Since when output waits for the
+                                         * program, or could have; or 0. */
     struct pacer pacer;         /* Guarded by 'lock'. */
 
     /* For progress/blockage.h.  Guarded by 'lock'. */
@@ -541,6 +544,26 @@ lane_is_of_loop(const struct lane *lane)
            && atomic_load_explicit(&sleep->n_armings, memory_order_relaxed)
            && atomic_load_explicit(&sleep->sleeper, memory_order_relaxed)
               == spread_self();
+}
+
+void lane_note_deferred(struct lane *);
+
+static inline uint64_t
+lane_deferred_ns(const struct lane *lane)
+{
+    return atomic_load_explicit(&lane->deferred_ns, memory_order_relaxed);
+}
+
+/* The program posts on 'lane', visits it or waits on it.  Needs no lock. */
+static inline void
+lane_note_call(struct lane *lane)
+{
+    uint64_t since_ns = lane_deferred_ns(lane);
+
+    if (PV_UNLIKELY(since_ns)) {
+        deferral_note_return(&lane->deferral, absence_end(since_ns), 0, 1);
+        atomic_store_explicit(&lane->deferred_ns, 0, memory_order_relaxed);
+    }
 }
 
 /* Returns the server of 'lane' before 'event'.  Needs no lock. */

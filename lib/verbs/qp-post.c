@@ -60,15 +60,40 @@ may_gather(const struct lane *lane, uint32_t n_under_way)
            && lane_server(lane) != SERVER_SLEEPER;
 }
 
-/* Sends what was posted and gives 'qp' up.  Returns 0, so that a verb can end
- * with a jump here. */
-int
-qp_unlock(struct qp *qp)
+/* Leaves what was sent on 'lane' to the program's next call, if that pays. */
+static PV_NOINLINE void
+gather(struct lane *lane)
+{
+    if (!deferral_pays(&lane->deferral)) {
+        lane_push(lane);
+    }
+    lane_note_deferred(lane);
+}
+
+static inline int
+send_posted(struct qp *qp)
 {
     uint32_t n_under_way = qp->sq.sent - qp->sq.tail;
 
     return PV_LIKELY(qp->sq.sent != qp->sq.head)
            ? qp->engine->post(qp, n_under_way) : qp_release(qp, n_under_way);
+}
+
+/* A function of its own, so that other posts save no registers. */
+static PV_NOINLINE int
+send_after_deferral(struct qp *qp)
+{
+    lane_note_call(qp_lane(qp));
+    return send_posted(qp);
+}
+
+/* Sends what was posted and gives 'qp' up.  Returns 0, so that a verb can end
+ * with a jump here. */
+int
+qp_unlock(struct qp *qp)
+{
+    return PV_UNLIKELY(lane_deferred_ns(qp_lane(qp)))
+           ? send_after_deferral(qp) : send_posted(qp);
 }
 
 /* Releases 'lane' after a post.  What is 'left' to do is for pollers, or,
@@ -96,7 +121,9 @@ qp_release(struct qp *qp, uint32_t n_under_way) PV_NO_ANALYSIS
     bool left = qp->sq.sent != qp->sq.head;
 
     if (!lane->corked) {
-        if (!may_gather(lane, n_under_way)) {
+        if (may_gather(lane, n_under_way)) {
+            gather(lane);
+        } else {
             lane_push(lane);
         }
         left = left || lane_is_left(lane);

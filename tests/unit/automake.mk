@@ -96,6 +96,7 @@ tests_unit_test_core_SOURCES = \
 	tests/unit/test-core.c \
 	tests/unit/test-core.h \
 	tests/unit/ud/test-grh.c \
+	tests/unit/verbs/test-deferral.c \
 	tests/unit/verbs/test-lane.c \
 	tests/unit/verbs/test-server.c \
 	tests/unit/progress/test-waiter.c \

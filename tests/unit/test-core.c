@@ -30,6 +30,7 @@ main(void)
     test_add_wire();
     test_add_grh();
     test_add_lane();
+    test_add_deferral();
     test_add_server();
     test_add_waiter();
     test_add_memcpy();

@@ -13,6 +13,7 @@ uint32_t test_random(void);
 
 void test_add_attach(void);
 void test_add_base(void);
+void test_add_deferral(void);
 void test_add_grh(void);
 void test_add_lane(void);
 void test_add_memcpy(void);

@@ -9,9 +9,11 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#include "base/absence.h"
 #include "fe-signals.h"
 #include "frontend/testing/inject.h"
 #include "loop.h"
+#include "progress/await.h"
 #include "real.h"
 #include "verbs/refusal.h"
 #include "watched-fds.h"
@@ -178,8 +180,9 @@ ibv_get_cq_event(struct ibv_comp_channel *ibv, struct ibv_cq **cqp,
     cq->n_reported++;
     evqueue_release(&channel->queue, node, cq->n_pending != 0);
 
-    uint64_t now_ns = clock_now_ns();
+    uint64_t now_ns = absence_begin();
     atomic_store_explicit(&channel->event_ns, now_ns, memory_order_relaxed);
+    await_note_cq_event(cq->core, now_ns);
     if (!signals.blocked && watched_fds_has(ibv->fd)) {
         loop_note_event(cq->core, now_ns);
     }

@@ -5,7 +5,7 @@
 /* Waiting for a completion event, with the semantics of read() on the
  * channel's descriptor.
  *
- * A wait has two phases.  For AWAIT_SERVE_NS the thread takes the messages
+ * A wait has two phases.  For DEFERRAL_SERVE_NS the thread takes the messages
  * of its CQs' lanes itself (progress/await.h), which saves a thread switch: it
  * spins briefly, and then sleeps in ppoll().  After that it calls read().
  *
@@ -19,6 +19,7 @@
 #include <poll.h>
 #include <signal.h>
 
+#include "base/absence.h"
 #include "fe-signals.h"
 #include "loop.h"
 #include "progress/await.h"
@@ -36,15 +37,23 @@ fd_blocks(int fd)
     return flags >= 0 && !(flags & O_NONBLOCK);
 }
 
-/* Can the caller, who is about to wait for an event of 'channel', and had one
- * 'away_ns' ago, see to it himself?  Fills '*await' if so. */
+/* Can the caller, who is about to wait for an event of 'channel', see to it
+ * himself?  Fills '*await' if so.  'is_new' is false within a wait. */
 static bool
-may_await(struct fe_channel *channel, uint64_t away_ns, struct await *await)
+may_await(struct fe_channel *channel, bool is_new, struct await *await)
 {
-    await_init(await, away_ns);
+    uint64_t event_ns = atomic_load_explicit(&channel->event_ns,
+                                             memory_order_relaxed);
+
     evqueue_lock(&channel->queue);
     bool can = list_is_empty(&channel->queue.ready);
     unsigned int n = 0;
+
+    if (can && is_new) {
+        await_init(await, event_ns ? absence_end(event_ns) : 1, 1);
+    } else {
+        await_init(await, 0, 0);
+    }
     for (struct list *node = channel->cqs.next;
          can && node != &channel->cqs; node = node->next) {
         struct cq *core = LIST_ELEMENT(node, struct fe_cq, channel_node)->core;
@@ -142,32 +151,33 @@ fe_wait(struct fe_channel *channel, struct list **nodep,
         struct fe_signals *signals)
 {
     struct evqueue *queue = &channel->queue;
-    uint64_t event_ns = atomic_load_explicit(&channel->event_ns,
-                                             memory_order_relaxed);
-    uint64_t now_ns = clock_now_ns();
-    uint64_t end_ns = now_ns + AWAIT_SERVE_NS;
     struct await await;
 
     pthread_testcancel();
-    if (!may_await(channel, now_ns - event_ns + 1, &await)
-        || !fd_blocks(queue->fd)) {
+    if (!may_await(channel, true, &await) || !fd_blocks(queue->fd)) {
         return evqueue_wait(queue, nodep);
     }
+
+    uint64_t end_ns = clock_now_ns() + DEFERRAL_SERVE_NS;
     loop_forget();
     fe_signals_block(signals);
     if (spin(queue, &await, nodep)) {
         return 0;
     }
-    do {
+    while (await.kept) {
         if (serve(queue, &await, nodep)) {
             return 0;
         }
-        now_ns = clock_now_ns();
+        uint64_t now_ns = clock_now_ns();
         if (now_ns >= end_ns) {
             await_leave(&await);
             break;
         }
-    } while (await_sleep(&await, queue->fd, end_ns - now_ns)
-             && may_await(channel, 0, &await));
+        if (!await_sleep(&await, queue->fd, end_ns - now_ns)
+            || !may_await(channel, false, &await)) {
+            break;
+        }
+    }
+    absence_note_sleep();
     return deliver_signals(signals) ? EINTR : evqueue_wait(queue, nodep);
 }

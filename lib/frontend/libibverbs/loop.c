@@ -124,7 +124,8 @@ remember_lane(struct lane *lane, uint64_t now_ns)
     while (i < self.n_lanes && self.lanes[i].lane != lane) {
         i++;
     }
-    if (i < AWAIT_MAX_LANES && !lane->pace->no_sleepers) {
+    if (i < AWAIT_MAX_LANES && !lane->pace->no_sleepers
+        && !deferral_is_quiet(&lane->deferral)) {
         self.lanes[i] = (struct loop_lane) { lane, now_ns };
         self.n_lanes += i == self.n_lanes;
     }
@@ -166,14 +167,14 @@ collect_lanes(struct await *await, uint64_t now_ns)
 {
     unsigned int n = 0;
 
-    await_init(await, (now_ns - self.returned_ns)
-                      / (self.n_events ? self.n_events : 1) + 1);
+    await_init(await, absence_end(self.returned_ns), self.n_events);
     await->is_loop = true;
     for (unsigned int i = 0; i < self.n_lanes; i++) {
-        if (now_ns - self.lanes[i].event_ns < AWAIT_SERVE_NS) {
+        if (now_ns - self.lanes[i].event_ns < DEFERRAL_SERVE_NS) {
             await_add_lane(await, self.lanes[i].lane);
             self.lanes[n++] = self.lanes[i];
         } else {
+            await_note_return(await, self.lanes[i].lane);
             await_leave_lane(self.lanes[i].lane);
         }
     }
@@ -205,6 +206,7 @@ sleep_on_lanes(struct wait *wait, uint64_t timeout_ns)
     leave(wait);
 
     int n = next_ppoll(fds, n_lanes + call->n_fds, &timeout, wait->mask);
+    absence_note_sleep();
     if (enter(wait)) {
         await_end(&wait->await);
     }
@@ -266,7 +268,7 @@ serve_and_sleep(struct wait *wait, uint64_t max_ns)
     if (result) {
         await_end(await);
     } else if (serves_nothing(await)) {
-        self.rest_until_ns = clock_now_ns() + AWAIT_SERVE_NS;
+        self.rest_until_ns = clock_now_ns() + DEFERRAL_SERVE_NS;
         loop_forget();
     } else {
         uint64_t timeout_ns = await->timeout_ns;    /* -1 is the longest. */
@@ -281,8 +283,9 @@ static int
 serve(struct wait *wait, uint64_t start_ns)
 {
     const struct loop_call *call = wait->call;
-    bool is_long = call->timeout_ns > AWAIT_SERVE_NS;
-    uint64_t end_ns = start_ns + (is_long ? AWAIT_SERVE_NS : call->timeout_ns);
+    bool is_long = call->timeout_ns > DEFERRAL_SERVE_NS;
+    uint64_t end_ns = start_ns + (is_long ? DEFERRAL_SERVE_NS
+                                          : call->timeout_ns);
     bool may_spin = await_look(&wait->await);
     int result = call->timeout_ns ? probe(wait) : 0;
 
@@ -293,7 +296,7 @@ serve(struct wait *wait, uint64_t start_ns)
     if (!result && may_spin && call->timeout_ns && loop_has_lanes()) {
         result = spin(wait, end_ns);
     }
-    while (!result && loop_has_lanes()) {
+    while (!result && loop_has_lanes() && wait->await.kept) {
         uint64_t now_ns = clock_now_ns();
 
         if (now_ns < end_ns) {
@@ -356,8 +359,11 @@ loop_wait(const struct loop_call *call)
     if (!result) {
         result = call->run(call, remaining_ns(call, start_ns), wait.mask);
         error = result < 0 ? errno : error;
+        if (call->timeout_ns) {
+            absence_note_sleep();
+        }
     }
-    self.sent_ns = self.returned_ns = clock_now_ns();
+    self.sent_ns = self.returned_ns = absence_begin();
     self.n_events = 0;
     fe_signals_unblock(&signals);
     errno = error;

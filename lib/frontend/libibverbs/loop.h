@@ -11,9 +11,9 @@
  * So a wait costs the same for any number of channels and of silent peers,
  * which stay with the progress thread.
  *
- * A wait serves those lanes (progress/await.h) for AWAIT_SERVE_NS, and then
- * makes the program's call.  Every result comes from that call, since an event
- * makes the channel's descriptor readable as it does in the progress thread.
+ * A wait serves those lanes (progress/await.h) for DEFERRAL_SERVE_NS, and
+ * then makes the program's call.  Every result comes from that call, since an
+ * event makes the channel's descriptor readable, whichever thread causes it.
  *
  * Signals and cancellation take effect only while the thread sleeps.  It then
  * holds nothing, so a handler may jump out, or close the device.

@@ -168,7 +168,14 @@ handle(int i)
     poll_for_one(pairs[i].cq);
 }
 
-/* Gives the caller its lane, without help from the progress thread. */
+static struct lane *
+get_lane(void)
+{
+    return qp_lane(fe_qp(pairs[0].qp[1])->core);
+}
+
+/* Gives the caller its lane, without help from the progress thread.  The
+ * pauses of earlier cases are forgotten. */
 static void
 warm_up(void)
 {
@@ -176,6 +183,7 @@ warm_up(void)
         hca_check(i < 100 * N_TRIES, "getting a lane");
         send_to(1, 0);
         poll_for_one(pairs[0].cq);
+        deferral_reset(&get_lane()->deferral);
         hca_check(wait_for(LONG_MS, NULL) == 1 && take_event(0), "an event");
     }
 }
@@ -334,8 +342,8 @@ count_segments(void)
 {
     struct tcp_info info = { .tcpi_data_segs_out = 0 };
 
-    getsockopt(qp_lane(fe_qp(pairs[0].qp[1])->core)->stream.fd, IPPROTO_TCP,
-               TCP_INFO, &info, &(socklen_t) { sizeof info });
+    getsockopt(get_lane()->stream.fd, IPPROTO_TCP, TCP_INFO, &info,
+               &(socklen_t) { sizeof info });
     return info.tcpi_data_segs_out;
 }
 
@@ -363,6 +371,65 @@ test_loop_gathers_replies(void)
         poll_for_one(ends[0].cq);
     }
     CU_ASSERT_EQUAL(n_gathered, 3);
+}
+
+/* Each round has a few messages, and then a handler of 2 ms. */
+static void
+test_loop_that_is_often_away_keeps_no_lane(void)
+{
+    call = CALL_EPOLL_WAIT;
+    warm_up();
+    for (int i = 0; i < 100; i++) {
+        send_to(1, 0);
+        CU_ASSERT_FATAL(wait_for(LONG_MS, NULL) == 1);
+        handle(0);
+        if (i % 5 == 4) {
+            CU_ASSERT(i < 50 || (!lane_is_polled(get_lane())
+                                 && !lane_is_of_loop(get_lane())));
+            usleep(2000);
+        }
+    }
+
+    /* Over TCP this thread would pause for the ACKs of its sends. */
+    for (int i = 0; get_lane()->ring && !lane_is_of_loop(get_lane()); i++) {
+        CU_ASSERT_FATAL(i < 1000 * N_TRIES);
+        send_to(1, 0);
+        CU_ASSERT_FATAL(wait_for(LONG_MS, NULL) == 1);
+        handle(0);
+    }
+}
+
+/* End 1 polls, and is away after each message.  A try is spoilt if the
+ * progress thread takes the message. */
+static void
+test_loop_that_is_often_away_acknowledges_at_once(void)
+{
+    struct ibv_recv_wr *bad_receive = NULL, receive = { .num_sge = 0 };
+    struct ibv_send_wr *bad_send = NULL, send = {
+        .opcode = IBV_WR_SEND, .send_flags = IBV_SEND_SIGNALED,
+    };
+    struct device *device = fe_context(ends[1].context)->core;
+    int n_prompt = 0;
+
+    warm_up();
+    pthread_mutex_lock(&device->mutex);     /* That thread soon stops here. */
+    for (int i = 0; i < N_TRIES && n_prompt < 20; i++) {
+        CU_ASSERT(!ibv_post_recv(pairs[0].qp[1], &receive, &bad_receive)
+                  && !ibv_post_send(pairs[0].qp[0], &send, &bad_send));
+        poll_for_one(pairs[0].cq);
+        usleep(3000);
+        if (ibv_poll_cq(ends[0].cq, 1, &(struct ibv_wc) { 0 })) {
+            n_prompt++;
+        } else {
+            n_prompt = 0;
+            CU_ASSERT(!ibv_poll_cq(pairs[0].cq, 1, &(struct ibv_wc) { 0 }));
+            wait_for(1, NULL);
+            poll_for_one(ends[0].cq);
+        }
+        take_event(0);
+    }
+    pthread_mutex_unlock(&device->mutex);
+    CU_ASSERT_EQUAL(n_prompt, 20);
 }
 
 /* --- Signals --- */
@@ -638,7 +705,11 @@ run_suite(const char *name, bool is_tcp)
     CU_ADD_TEST(suite, test_loop_passes_waits_without_a_channel_on);
     CU_ADD_TEST(suite, test_loop_reply_does_not_wait_for_a_handler);
     CU_ADD_TEST(suite, test_loop_of_a_child_leaves_the_lanes_alone);
+    if (is_served) {
+        CU_ADD_TEST(suite, test_loop_that_is_often_away_keeps_no_lane);
+    }
     if (is_served && is_tcp) {
+        CU_ADD_TEST(suite, test_loop_that_is_often_away_acknowledges_at_once);
         CU_ADD_TEST(suite, test_loop_gathers_replies);
     }
 
