@@ -15,6 +15,7 @@
 #include "attach/attach.h"
 #include "base/clock.h"
 #include "base/fd-msg.h"
+#include "base/syscalls.h"
 
 /* Time that a stopped or busy agent gets for the whole session. */
 #define TIMEOUT_NS (2000 * CLOCK_NS_PER_MS)
@@ -45,7 +46,8 @@ receive_reply(const struct query *q, enum port_msg_type type, void *reply,
         struct pollfd pollfd = { .fd = q->fd, .events = POLLIN };
         struct port_msg_hdr hdr;
 
-        poll(&pollfd, 1, (int) ((q->deadline_ns - now) / CLOCK_NS_PER_MS + 1));
+        sys_poll(&pollfd, 1,
+                 (int) ((q->deadline_ns - now) / CLOCK_NS_PER_MS + 1));
         ssize_t n = recv(q->fd, reply, size, MSG_TRUNC);
         if (n < 0 && errno == EAGAIN) {
             continue;

@@ -13,6 +13,7 @@
  * As the C library's, with errno. */
 
 #include <errno.h>
+#include <poll.h>
 #include <sys/epoll.h>
 #include <sys/socket.h>
 #include <sys/syscall.h>
@@ -52,6 +53,16 @@ sys_epoll_wait(int fd, struct epoll_event *events, int n, int timeout_ms)
     return SYS_SANITIZED ? epoll_wait(fd, events, n, timeout_ms)
            : (int) syscall(SYS_epoll_pwait, fd, events, n, timeout_ms, NULL,
                            0L);
+}
+
+/* Always raw: the library's own poll() would serve the caller's lanes. */
+static inline int
+sys_poll(struct pollfd *fds, nfds_t n, long timeout_ms)
+{
+    struct timespec timeout = { timeout_ms / 1000,
+                                timeout_ms % 1000 * 1000000 };
+
+    return (int) syscall(SYS_ppoll, fds, n, &timeout, NULL, 0L);
 }
 
 /* recvfrom() or sendto(), as 'number' says, without an address.  Where the

@@ -13,6 +13,7 @@
 
 #include "base/container.h"
 #include "base/environment.h"
+#include "base/syscalls.h"
 #include "direct/direct.h"
 #include "endpoint/cm.h"
 #include "hca/shadow.h"
@@ -112,7 +113,7 @@ wait_for_session(struct device *device, const char *port_dir)
             && clock_now_ns() < deadline)
            || (error == ECONNREFUSED
                && may_be_restarting(port_dir, clock_now_ns()))) {
-        poll(NULL, 0, 10);
+        sys_poll(NULL, 0, 10);
     }
     if (error) {
         return error == EAGAIN ? ETIMEDOUT : error;
@@ -132,7 +133,7 @@ wait_for_session(struct device *device, const char *port_dir)
             return ETIMEDOUT;
         }
         struct pollfd pfd = { .fd = device->attach.fd, .events = POLLIN };
-        poll(&pfd, 1, (deadline - now) / CLOCK_NS_PER_MS + 1);
+        sys_poll(&pfd, 1, (deadline - now) / CLOCK_NS_PER_MS + 1);
         attach_run(&device->attach);
     }
     return 0;

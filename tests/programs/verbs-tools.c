@@ -12,6 +12,8 @@
 
 #include <pthread.h>
 #include <string.h>
+#include <sys/epoll.h>
+#include <sys/eventfd.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -46,6 +48,34 @@ run_receiver(void *unused)
     return unused;
 }
 
+static void *
+run_worker(void *set)
+{
+    struct epoll_event event;
+
+    while (epoll_wait(*(int *) set, &event, 1, -1) < 1) {
+        continue;
+    }
+    ++*(int *) event.data.ptr;
+    return NULL;
+}
+
+/* As a server's acceptor does.  Only the epoll set orders the two threads. */
+static void
+hand_record_over(void)
+{
+    static int record;
+    int set = epoll_create1(0), fd = eventfd(1, 0);
+    struct epoll_event event = { EPOLLIN, { .ptr = &record } };
+    pthread_t worker = 0;
+
+    CHECK(!pthread_create(&worker, NULL, run_worker, &set));
+    record = 1;
+    CHECK(!epoll_ctl(set, EPOLL_CTL_ADD, fd, &event));
+    pthread_join(worker, NULL);
+    CHECK(record == 2);
+}
+
 static void
 run_child(void)
 {
@@ -71,6 +101,7 @@ main(int argc, char *argv[])
     open_end(&b, devices[0]);
     connect_ends(IBV_QPT_RC);
     run_child();
+    hand_record_over();
     pthread_barrier_init(&barrier, NULL, 2);
     CHECK(!pthread_create(&receiver, NULL, run_receiver, NULL));
     for (int i = 1; i <= N_ROUNDS; i++) {

@@ -2,8 +2,15 @@
  * Copyright (c) 2026 The ovs-pvrdma authors.
  */
 
-/* The C library's calls that wait for descriptors, for loop.h.  A call that
- * involves no completion channel, or has bad arguments, is passed on. */
+/* The C library's calls that wait for descriptors, for loop.h.  The call
+ * of a thread without lanes, or one with bad arguments, is passed on.
+ *
+ * That must be a tail call.  ThreadSanitizer ignores calls from this library
+ * (sanitizers.c), and would miss the order that a wait gives the program. */
+
+#if defined(__GNUC__) && !defined(__clang__)
+#pragma GCC optimize("O2")
+#endif
 
 #include <sys/epoll.h>
 
@@ -11,7 +18,6 @@
 #include "frontend/libibverbs/frontend.h"
 #include "frontend/libibverbs/loop.h"
 #include "frontend/libibverbs/next.h"
-#include "frontend/libibverbs/watched-fds.h"
 
 #define MAX_SECONDS INT32_MAX
 
@@ -20,7 +26,6 @@
     FE_EXPORT int fe_##NAME(__VA_ARGS__) __asm__(#NAME)
 #define CALL_NEXT(NAME, ...) ((__typeof__(&fe_##NAME)) NEXT(NAME))(__VA_ARGS__)
 
-INTERPOSE(epoll_ctl, int, int, int, struct epoll_event *);
 INTERPOSE(epoll_wait, int, struct epoll_event *, int, int);
 INTERPOSE(epoll_pwait, int, struct epoll_event *, int, int, const sigset_t *);
 INTERPOSE(epoll_pwait2, int, struct epoll_event *, int,
@@ -102,27 +107,10 @@ serve_epoll(int fd, struct epoll_event *events, int max, uint64_t ns,
     return loop_wait(&c.call);
 }
 
-static bool
-is_served_set(int fd)
-{
-    return watched_fds_has(fd) && loop_has_lanes();
-}
-
-int
-fe_epoll_ctl(int epoll_fd, int op, int fd, struct epoll_event *event)
-{
-    int result = CALL_NEXT(epoll_ctl, epoll_fd, op, fd, event);
-
-    if (!result && watched_fds_has(fd)) {
-        watched_fds_note_ctl(epoll_fd, op);
-    }
-    return result;
-}
-
 int
 fe_epoll_wait(int fd, struct epoll_event *events, int max, int ms)
 {
-    return is_served_set(fd)
+    return loop_has_lanes()
            ? serve_epoll(fd, events, max, ns_from_ms(ms), NULL, false)
            : CALL_NEXT(epoll_wait, fd, events, max, ms);
 }
@@ -131,7 +119,7 @@ int
 fe_epoll_pwait(int fd, struct epoll_event *events, int max, int ms,
                const sigset_t *mask)
 {
-    return is_served_set(fd)
+    return loop_has_lanes()
            ? serve_epoll(fd, events, max, ns_from_ms(ms), mask, false)
            : CALL_NEXT(epoll_pwait, fd, events, max, ms, mask);
 }
@@ -144,7 +132,7 @@ fe_epoll_pwait2(int fd, struct epoll_event *events, int max,
         errno = ENOSYS;
         return -1;
     }
-    return is_served_set(fd) && is_valid(ts)
+    return loop_has_lanes() && is_valid(ts)
            ? serve_epoll(fd, events, max, ns_from_timespec(ts), mask, true)
            : CALL_NEXT(epoll_pwait2, fd, events, max, ts, mask);
 }
@@ -169,14 +157,7 @@ serve_poll(struct pollfd *fds, nfds_t n, uint64_t ns, const sigset_t *mask)
 static bool
 is_served_array(const struct pollfd *fds, nfds_t n)
 {
-    if (watched_fds_any() && loop_has_lanes() && fds && n <= LOOP_MAX_FDS) {
-        for (nfds_t i = 0; i < n; i++) {
-            if (watched_fds_has(fds[i].fd)) {
-                return true;
-            }
-        }
-    }
-    return false;
+    return loop_has_lanes() && n <= LOOP_MAX_FDS && (fds || !n);
 }
 
 int

@@ -54,8 +54,6 @@ libpvrdma_frontend_la_SOURCES = \
 	lib/frontend/libibverbs/sysfs-path.h \
 	lib/frontend/libibverbs/sysfs-tree.c \
 	lib/frontend/libibverbs/sysfs-tree.h \
-	lib/frontend/libibverbs/watched-fds.c \
-	lib/frontend/libibverbs/watched-fds.h \
 	lib/frontend/rdmacm/ucma-addr.c \
 	lib/frontend/rdmacm/ucma-attr.c \
 	lib/frontend/rdmacm/ucma-cmd.c \

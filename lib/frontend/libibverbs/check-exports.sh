@@ -34,7 +34,7 @@ printf '%s\n' access canonicalize_file_name chdir close dlopen eaccess \
     __readlinkat_chk __realpath_chk __xstat __xstat64 \
     glob@@GLIBC_2.27 glob64@@GLIBC_2.27 >>"$tmp/expected"
 # What fe-poll.c has.
-printf '%s\n' epoll_ctl epoll_pwait epoll_pwait2 epoll_wait poll ppoll \
+printf '%s\n' epoll_pwait epoll_pwait2 epoll_wait poll ppoll \
     __poll_chk __ppoll_chk >>"$tmp/expected"
 # What sanitizers.c has.
 printf '%s\n' __asan_default_options __tsan_default_suppressions \

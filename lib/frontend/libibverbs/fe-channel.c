@@ -16,7 +16,6 @@
 #include "progress/await.h"
 #include "real.h"
 #include "verbs/refusal.h"
-#include "watched-fds.h"
 
 FE_EXPORT struct ibv_comp_channel *
 ibv_create_comp_channel(struct ibv_context *context)
@@ -47,7 +46,7 @@ ibv_create_comp_channel(struct ibv_context *context)
     channel->device = fe_context(context)->core;
     channel->ibv.context = context;
     channel->ibv.fd = channel->queue.fd;
-    watched_fds_add_channel(channel->ibv.fd);
+    loop_enable();
     return &channel->ibv;
 }
 
@@ -183,7 +182,7 @@ ibv_get_cq_event(struct ibv_comp_channel *ibv, struct ibv_cq **cqp,
     uint64_t now_ns = absence_begin();
     atomic_store_explicit(&channel->event_ns, now_ns, memory_order_relaxed);
     await_note_cq_event(cq->core, now_ns);
-    if (!signals.blocked && watched_fds_has(ibv->fd)) {
+    if (!signals.blocked) {
         loop_note_event(cq->core, now_ns);
     }
     fe_signals_unblock(&signals);

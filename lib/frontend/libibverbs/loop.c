@@ -5,6 +5,9 @@
 
 #include <pthread.h>
 
+#include "base/environment.h"
+#include "base/pages.h"
+#include "base/syscalls.h"
 #include "fe-signals.h"
 #include "next.h"
 #include "progress/await.h"
@@ -26,7 +29,7 @@ static __thread struct {
     unsigned int n_events;      /* ...and the events taken since. */
     uint64_t sent_ns;           /* When replies began to gather. */
     uint64_t rest_until_ns;     /* The thread takes no lanes before then. */
-    uint64_t mask;              /* Of signals, at the last wait. */
+    uint64_t mask;              /* Signals that are blocked outside handlers. */
     struct waiter waiter;
 } self;
 
@@ -45,6 +48,48 @@ struct wait {
 static _Atomic unsigned int generation; /* Grows before lanes are freed. */
 static _Atomic unsigned int n_closing;  /* Threads in loop_forget_all(). */
 static _Atomic unsigned int n_entered;
+
+/* Null, or whether loops are served.  The kernel clears its page in a child,
+ * also in one of _Fork() or clone(), which runs no fork handlers. */
+static _Atomic bool *_Atomic is_enabled;
+
+static void
+map_switch(void)
+{
+    void *page = pages_map(sizeof *is_enabled);
+
+    if (page) {
+        syscall(SYS_madvise, page, sizeof *is_enabled, MADV_WIPEONFORK);
+        is_enabled = page;
+    }
+}
+
+static bool
+loops_are_served(void)
+{
+    _Atomic bool *flag = atomic_load_explicit(&is_enabled,
+                                              memory_order_acquire);
+
+    return flag && atomic_load_explicit(flag, memory_order_relaxed);
+}
+
+/* The program has made a completion channel.  A served wait makes other calls
+ * than the program's, so it would bypass an interposer behind this library.
+ * Only the sanitizer that this library is built with is no such case. */
+void
+loop_enable(void)
+{
+    static pthread_once_t once = PTHREAD_ONCE_INIT;
+
+    if (!loops_are_served() && (next_waits_are_plain || SYS_SANITIZED)
+        && environment_flag("PVRDMA_SERVE_LOOPS", true)) {
+        pthread_once(&once, map_switch);
+        if (is_enabled) {
+            generation++;
+            *is_enabled = true;
+        }
+    }
+}
 
 static void
 forget_parent(void)
@@ -110,10 +155,30 @@ enter(struct wait *wait)
 
 /* --- A thread's lanes --- */
 
+/* Touches no thread-local data in a process that serves no loops. */
 bool
 loop_has_lanes(void)
 {
-    return self.n_lanes;
+    return loops_are_served() && self.n_lanes;
+}
+
+static uint64_t
+to_bits(const sigset_t *mask)
+{
+    uint64_t bits = 0;
+
+    memcpy(&bits, mask, sizeof bits);
+    return bits;
+}
+
+/* The caller is in a verb, and so not in a signal handler. */
+static void
+note_usual_mask(void)
+{
+    sigset_t mask;
+
+    pthread_sigmask(SIG_BLOCK, NULL, &mask);
+    self.mask = to_bits(&mask);
 }
 
 static void
@@ -139,10 +204,13 @@ loop_note_event(const struct cq *cq, uint64_t now_ns)
     const struct cq_lanes *lanes = cq_get_lanes(cq, &n);
     unsigned int current = generation;
 
-    if (n > AWAIT_MAX_LANES || now_ns < self.rest_until_ns) {
+    if (!loops_are_served() || n > AWAIT_MAX_LANES
+        || now_ns < self.rest_until_ns) {
         return;
     }
-    if (!self.n_lanes || self.generation != current) {
+
+    bool is_first = !self.n_lanes || self.generation != current;
+    if (is_first) {
         self.n_lanes = self.n_events = 0;
         self.generation = current;
         self.returned_ns = now_ns;
@@ -158,6 +226,9 @@ loop_note_event(const struct cq *cq, uint64_t now_ns)
     }
     if (must_send) {
         self.sent_ns = clock_now_ns();
+    }
+    if (is_first && self.n_lanes) {
+        note_usual_mask();
     }
 }
 
@@ -202,7 +273,9 @@ sleep_on_lanes(struct wait *wait, uint64_t timeout_ns)
     unsigned int n_lanes = wait->await.n;
 
     memcpy(fds, wait->await.fds, n_lanes * sizeof *fds);
-    memcpy(fds + n_lanes, call->fds, call->n_fds * sizeof *fds);
+    for (nfds_t i = 0; i < call->n_fds; i++) {
+        fds[n_lanes + i] = call->fds[i];
+    }
     leave(wait);
 
     int n = next_ppoll(fds, n_lanes + call->n_fds, &timeout, wait->mask);
@@ -311,14 +384,19 @@ serve(struct wait *wait, uint64_t start_ns)
 }
 
 /* Returns false if the caller may be a signal handler, which may have
- * interrupted a verb that holds a lane.  A handler has another 'mask'. */
+ * interrupted a verb that holds a lock.  A handler blocks further signals. */
 static bool
-has_usual_mask(const sigset_t *mask)
+has_usual_mask(const struct wait *wait)
 {
-    uint64_t last = self.mask;
+    uint64_t bits = to_bits(wait->mask);
 
-    memcpy(&self.mask, mask, sizeof self.mask);
-    return self.mask == last;
+    if (bits & ~self.mask) {
+        return false;
+    }
+    if (!wait->call->mask) {
+        self.mask = bits;
+    }
+    return true;
 }
 
 static uint64_t
@@ -343,7 +421,7 @@ loop_wait(const struct loop_call *call)
     pthread_testcancel();
     fe_signals_block(&signals);
     wait.mask = call->mask ? call->mask : &signals.before;
-    if (!has_usual_mask(&signals.before)) {
+    if (!has_usual_mask(&wait)) {
         loop_forget();
     } else if (enter(&wait)) {
         collect_lanes(&wait.await, start_ns);

@@ -18,7 +18,8 @@
  * Signals and cancellation take effect only while the thread sleeps.  It then
  * holds nothing, so a handler may jump out, or close the device.
  *
- * Place: libc/fe-poll.c passes the calls that involve a channel.
+ * Place: libc/fe-poll.c passes every call of a thread that has lanes, whatever
+ * its descriptors.  A channel can be behind a copy of one, or a nested set.
  *
  * Thread-safety: each thread has its own loop. */
 
@@ -44,6 +45,7 @@ struct loop_call {
     const sigset_t *mask;       /* NULL: the thread's. */
 };
 
+void loop_enable(void);
 void loop_note_event(const struct cq *, uint64_t now_ns);
 bool loop_has_lanes(void);
 int loop_wait(const struct loop_call *);

@@ -9,6 +9,16 @@
 #include <unistd.h>
 
 struct next_functions next_functions;
+bool next_waits_are_plain;
+
+/* Returns the address of the object that defines 'function', or NULL. */
+static const void *
+find_object(const void *function)
+{
+    Dl_info info;
+
+    return dladdr(function, &info) ? info.dli_fbase : NULL;
+}
 
 __attribute__((constructor))
 static void
@@ -17,6 +27,12 @@ find_all(void)
 #define NEXT_FUNCTION(NAME) NEXT(NAME);
     NEXT_FUNCTIONS
 #undef NEXT_FUNCTION
+
+    const void *libc = find_object(dlsym(RTLD_NEXT, "gnu_get_libc_version"));
+    next_waits_are_plain = find_object(NEXT(poll)) == libc
+                           && find_object(NEXT(ppoll)) == libc
+                           && find_object(NEXT(epoll_wait)) == libc
+                           && find_object(NEXT(epoll_pwait)) == libc;
 }
 
 /* Substitutes for the stat() family, which glibc exports only since 2.33. */

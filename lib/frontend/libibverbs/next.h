@@ -13,6 +13,7 @@
 #include <dlfcn.h>
 #include <errno.h>
 #include <stdatomic.h>
+#include <stdbool.h>
 #include <string.h>
 
 #define NEXT_FUNCTIONS \
@@ -20,7 +21,6 @@
     NEXT_FUNCTION(canonicalize_file_name) \
     NEXT_FUNCTION(chdir) \
     NEXT_FUNCTION(close) \
-    NEXT_FUNCTION(epoll_ctl) \
     NEXT_FUNCTION(epoll_pwait) \
     NEXT_FUNCTION(epoll_pwait2) \
     NEXT_FUNCTION(epoll_wait) \
@@ -74,6 +74,10 @@ struct next_functions {
 };
 
 extern struct next_functions next_functions;
+
+/* True if the calls that wait for descriptors lead straight to the C library,
+ * and not to another interposer. */
+extern bool next_waits_are_plain;
 
 void *next_find_substitute(const char *name);
 

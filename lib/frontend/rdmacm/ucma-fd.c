@@ -31,7 +31,6 @@
 #include "base/complain.h"
 #include "frontend/libibverbs/frontend.h"
 #include "frontend/libibverbs/next.h"
-#include "frontend/libibverbs/watched-fds.h"
 #include "ucma-open.h"
 
 /* By descriptor.  No lock is taken for others: write() is called in signal
@@ -253,9 +252,6 @@ close(int fd)
         destroy(channel, fd);
     } else if (PV_UNLIKELY(look_up(fd) != NULL) && getpid() == owner) {
         atomic_store(&channels[fd], NULL);      /* Of our parent. */
-    }
-    if (PV_UNLIKELY(watched_fds_has(fd)) && getpid() == owner) {
-        watched_fds_forget(fd);
     }
     return real_close(fd);
 }

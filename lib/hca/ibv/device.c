@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/syscalls.h"
 #include "hca/ibv/real.h"
 
 /* From the kernel's drivers/infiniband/sw/rxe/rxe_param.h. */
@@ -263,7 +264,7 @@ hca_next_event(struct hca *hca, enum hca_event *eventp, uint32_t *qpnp)
     struct pollfd pfd = { .fd = hca->context->async_fd, .events = POLLIN };
     struct ibv_async_event event;
 
-    if (poll(&pfd, 1, 0) <= 0
+    if (sys_poll(&pfd, 1, 0) <= 0
         || hca->real->ibv_get_async_event(hca->context, &event)) {
         return false;
     }

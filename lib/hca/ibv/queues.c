@@ -11,6 +11,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/syscalls.h"
 #include "hca/ibv/real.h"
 
 #define SAME(OURS, MEMBER, THEIRS, THEIR_MEMBER) \
@@ -98,7 +99,7 @@ hca_channel_drain(struct hca_channel *channel)
     struct ibv_cq *ibv;
     void *cq;
 
-    while (poll(&pfd, 1, 0) > 0
+    while (sys_poll(&pfd, 1, 0) > 0
            && !channel->hca->real->ibv_get_cq_event(channel->ibv, &ibv,
                                                     &cq)) {
         ((struct hca_cq *) cq)->n_events++;

@@ -295,24 +295,37 @@ test_loop_reports_edges_and_shots_once(void)
     change_member(EPOLL_CTL_MOD, 1, 0);
 }
 
-/* A wait that served would give up its lanes after that time. */
+/* tokio adds its channels through a copy of the set's descriptor, and a set
+ * may get them after it has joined another.  The thread serves in any case. */
 static void
-test_loop_passes_waits_without_a_channel_on(void)
+test_loop_serves_in_a_wait_for_anything(void)
 {
+    struct device *device = fe_context(ends[1].context)->core;
     struct pollfd other = { fds[N_PAIRS], POLLIN, 0 };
-    struct epoll_event event = { .events = EPOLLIN };
-    int fd = epoll_create1(0);
+    struct epoll_event event;
+    int empty_set = epoll_create1(0);
 
-    CU_ASSERT(!epoll_ctl(fd, EPOLL_CTL_ADD, fds[1], &event) && !close(fd));
-    fd = epoll_create1(0);
-    CU_ASSERT(!epoll_ctl(fd, EPOLL_CTL_ADD, fds[1], &event)
-              && !epoll_ctl(fd, EPOLL_CTL_DEL, fds[1], NULL));
     warm_up();
-    CU_ASSERT(!TEMP_FAILURE_RETRY(epoll_wait(fd, &event, 1, BOTH_PHASES_MS)));
-    CU_ASSERT_EQUAL(poll(&other, 1, BOTH_PHASES_MS), 0);
-    CU_ASSERT_EQUAL(loop_has_lanes(), is_served);
+    pthread_mutex_lock(&device->mutex);     /* That thread soon stops here. */
+    for (int kind = 0; kind < 3; kind++) {
+        int n_as_expected = 0;
+
+        for (int i = 0; i < N_TRIES && n_as_expected < 3; i++) {
+            warm_up();
+            send_to(1, 1);
+            CU_ASSERT(!TEMP_FAILURE_RETRY(
+                kind ? poll(kind == 1 ? &other : NULL, kind == 1, 2)
+                     : epoll_wait(empty_set, &event, 1, 2)));
+            n_as_expected += cq_is_empty(fe_cq(pairs[1].cq)->core)
+                             != is_served;
+            poll_for_one(pairs[1].cq);
+            CU_ASSERT(wait_for(LONG_MS, NULL) == 2 && take_event(1));
+        }
+        CU_ASSERT_EQUAL(n_as_expected, 3);
+    }
+    pthread_mutex_unlock(&device->mutex);
     CU_ASSERT(!wait_for(BOTH_PHASES_MS, NULL) && !loop_has_lanes());
-    close(fd);
+    close(empty_set);
 }
 
 /* The first handler of a round lasts until the peer has its reply. */
@@ -542,6 +555,41 @@ test_loop_lets_a_handler_jump_out(void)
     }
 }
 
+static void
+poll_in_handler(int number)
+{
+    n_signals += number == SIGUSR2
+                 && poll(&(struct pollfd) { fds[0], POLLIN, 0 }, 1, 1) >= 0;
+}
+
+/* The signal comes within a verb, after each event and before the loop's next
+ * wait.  Serving there would wait for the locks that the verb holds. */
+static void
+test_loop_in_a_repeating_handler_takes_no_lock(void)
+{
+    struct cq *cq = fe_cq(pairs[0].cq)->core;
+
+    call = CALL_POLL;
+    n_signals = 0;
+    signal(SIGUSR2, poll_in_handler);
+    warm_up();
+    for (int i = 0; i < 20; i++) {
+        struct spinlock *lock = i < 10 ? &get_lane()->lock : &cq->lock;
+
+        deferral_reset(&get_lane()->deferral);
+        spin_lock(lock);
+        send_to(1, 0);
+        raise(SIGUSR2);
+        spin_unlock(lock);
+        poll_for_one(pairs[0].cq);
+        for (int j = 0; !take_event(0); j++) {
+            CU_ASSERT_FATAL(j < LONG_MS);
+            usleep(1000);
+        }
+    }
+    CU_ASSERT_EQUAL(n_signals, 20);
+}
+
 /* --- Threads and processes --- */
 
 static _Atomic int n_taken;
@@ -624,7 +672,7 @@ test_loop_of_a_child_leaves_the_lanes_alone(void)
 
         warm_up();
 
-        pid_t pid = fork();
+        pid_t pid = call % 2 || SYS_SANITIZED ? fork() : _Fork();
         if (!pid) {
             _exit(wait_for(LONG_MS, NULL) != 2 || loop_has_lanes());
         }
@@ -702,7 +750,7 @@ run_suite(const char *name, bool is_tcp)
     CU_ADD_TEST(suite, test_loop_sees_other_descriptors);
     CU_ADD_TEST(suite, test_loop_refuses_bad_arguments);
     CU_ADD_TEST(suite, test_loop_reports_edges_and_shots_once);
-    CU_ADD_TEST(suite, test_loop_passes_waits_without_a_channel_on);
+    CU_ADD_TEST(suite, test_loop_serves_in_a_wait_for_anything);
     CU_ADD_TEST(suite, test_loop_reply_does_not_wait_for_a_handler);
     CU_ADD_TEST(suite, test_loop_of_a_child_leaves_the_lanes_alone);
     if (is_served) {
@@ -719,6 +767,7 @@ run_suite(const char *name, bool is_tcp)
         CU_ADD_TEST(suite, test_loop_loses_no_signal_of_its_mask);
         CU_ADD_TEST(suite, test_loop_keeps_masked_signals_out);
         CU_ADD_TEST(suite, test_loop_lets_a_handler_jump_out);
+        CU_ADD_TEST(suite, test_loop_in_a_repeating_handler_takes_no_lock);
         CU_ADD_TEST(suite, test_loop_can_be_cancelled);
     }
     CU_ADD_TEST(suite, test_loop_shares_a_set_between_threads);
