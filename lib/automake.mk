@@ -31,6 +31,8 @@ libpvrdma_base_la_SOURCES = \
 	lib/base/proc-text.h \
 	lib/base/range-tree.c \
 	lib/base/range-tree.h \
+	lib/base/reserve.c \
+	lib/base/reserve.h \
 	lib/base/selinux.c \
 	lib/base/selinux.h \
 	lib/base/spinlock.h \

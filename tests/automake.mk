@@ -475,6 +475,11 @@ tests_held_disk_so_SOURCES = tests/programs/held-disk.c
 tests_held_disk_so_CFLAGS = $(AM_CFLAGS) -fPIC
 tests_held_disk_so_LDFLAGS = -Wc,-shared
 
+noinst_PROGRAMS += tests/scarce-heap.so
+tests_scarce_heap_so_SOURCES = tests/programs/scarce-heap.c
+tests_scarce_heap_so_CFLAGS = $(AM_CFLAGS) -fPIC
+tests_scarce_heap_so_LDFLAGS = -Wc,-shared
+
 # What registering a large region costs.
 noinst_PROGRAMS += tests/bench/registration
 tests_bench_registration_SOURCES = tests/bench/registration.c \

@@ -18,6 +18,7 @@
 #include "attach/sockets.h"
 #include "base/fd-msg.h"
 #include "base/high-fd.h"
+#include "base/reserve.h"
 #include "base/syscalls.h"
 #include "base/tools.h"
 #include "wire/port-msg-socket.h"
@@ -65,7 +66,7 @@ free_packet(struct attach_packet *packet)
     if (packet->fd >= 0) {
         close(packet->fd);
     }
-    free(packet);
+    reserve_free(packet);
 }
 
 /* Closes the connection, tells those who wait for an answer, and the user. */
@@ -91,7 +92,7 @@ attach_down(struct attach *attach)
         } else if (rq->type != PORT_MSG_HELLO && rq->type != PORT_MSG_ATTRS) {
             attach->ops->answered(attach->aux, rq->cookie, ECONNRESET);
         }
-        free(rq);
+        reserve_free(rq);
     }
     attach->ops->down(attach->aux);
 }
@@ -113,7 +114,7 @@ attach_uninit(struct attach *attach)
                                  node));
     }
     LIST_FOR_EACH_POP (struct attach_request, rq, node, &attach->requests) {
-        free(rq);
+        reserve_free(rq);
     }
     free(attach->path);
     attach->path = NULL;
@@ -156,7 +157,7 @@ static void
 attach_send(struct attach *attach, const void *data, size_t size, int fd)
 {
     struct attach_packet *packet
-        = attach->fd >= 0 ? malloc(sizeof *packet + size) : NULL;
+        = attach->fd >= 0 ? reserve_alloc(sizeof *packet + size) : NULL;
 
     if (!packet) {
         if (fd >= 0) {
@@ -211,7 +212,7 @@ attach_request(struct attach *attach, struct port_msg_hdr *hdr,
                enum port_msg_type type, size_t size, int fd,
                uintptr_t cookie)
 {
-    struct attach_request *rq = malloc(sizeof *rq);
+    struct attach_request *rq = reserve_alloc(sizeof *rq);
     uint16_t flags = hdr->flags;
 
     if (!rq) {
@@ -462,7 +463,7 @@ handle_reply(struct attach *attach, const struct port_msg_hdr *hdr,
     }
     uintptr_t cookie = rq->cookie;
     list_remove(&rq->node);
-    free(rq);
+    reserve_free(rq);
 
     switch (hdr->type) {
     case PORT_MSG_HELLO: {
@@ -756,7 +757,9 @@ attach_run(struct attach *attach)
         int error = receive_packet(attach);
         if (error == EAGAIN) {
             return;
-        } else if (error) {
+        }
+        attach->n_received++;
+        if (error) {
             attach_down(attach);
             return;
         }

@@ -121,6 +121,7 @@ struct attach {
     int fd;                     /* -1: down. */
     enum attach_state state;
     uint32_t next_xid;
+    uint32_t n_received;        /* Packets and ends, free-running. */
     bool can_hca;               /* Said in HELLO.  The owner sets it before
                                  * attach_connect(). */
     bool can_direct;            /* As 'can_hca', for direct copies. */

@@ -350,7 +350,7 @@ get_event(const struct call *call)
         event->group->n_reported++;
     }
     answer(call, cmd->response, &event->resp, sizeof event->resp);
-    free(event);
+    reserve_free(event);
     return 0;
 }
 

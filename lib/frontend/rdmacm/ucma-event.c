@@ -8,15 +8,16 @@
 
 #include <errno.h>
 #include <pthread.h>
-#include <stdlib.h>
 #include <sys/socket.h>
+
+_Static_assert(sizeof(struct ucma_event) <= RESERVE_BLOCK_SIZE, "reserve");
 
 /* Returns a new event of 'id', of RDMA_CM_EVENT_* 'event', or NULL.  'status'
  * is as librdmacm hands it on: 0, a negative errno, or why a peer refuses. */
 struct ucma_event *
 ucma_event_new(struct ucma_id *id, enum ucma_event_type event, int status)
 {
-    struct ucma_event *e = calloc(1, sizeof *e);
+    struct ucma_event *e = reserve_alloc(sizeof *e);
 
     if (e) {
         e->id = id;
@@ -68,7 +69,7 @@ remove_event(struct ucma_channel *channel, struct ucma_event *event)
     }
 }
 
-/* Takes the next event of 'channel', which the caller frees; NULL: none. */
+/* Takes the next event of 'channel', for reserve_free(); NULL: none. */
 struct ucma_event *
 ucma_event_take(struct ucma_channel *channel)
 {
@@ -139,7 +140,7 @@ ucma_events_forget(const struct ucma_id *id, const struct ucma_group *group)
         next = node->next;
         if (group ? event->group == group : event->id == id) {
             remove_event(channel, event);
-            free(event);
+            reserve_free(event);
             if (request) {      /* Of a listener that goes. */
                 ucma_id_destroy(request);
                 next = channel->events.next;    /* It may have had some. */

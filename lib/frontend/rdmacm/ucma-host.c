@@ -137,7 +137,7 @@ post_event(const struct rdma_ucm_event_resp *resp)
     }
     if (is_request && !(event && add_request(event, resp->id))) {
         destroy_twin(RDMA_USER_CM_CMD_DESTROY_ID, resp->id);
-        free(event);
+        reserve_free(event);
     } else {
         ucma_event_post(event);
     }

@@ -29,6 +29,8 @@ struct word {
     struct port_msg_cm msg;
 };
 
+_Static_assert(sizeof(struct word) <= RESERVE_BLOCK_SIZE, "reserve");
+
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 static struct list words = { &words, &words };
 
@@ -46,7 +48,7 @@ ucma_lock(void)
 static struct word *
 add_word(struct ucma_port *port)
 {
-    struct word *word = port->device ? calloc(1, sizeof *word) : NULL;
+    struct word *word = port->device ? reserve_alloc(sizeof *word) : NULL;
 
     if (word) {
         word->port = port;
@@ -113,7 +115,7 @@ unlock(const struct ucma_port *within)
             cm_send(word->port->device, &word->msg);
         }
         list_remove(&word->node);
-        free(word);
+        reserve_free(word);
     }
 }
 

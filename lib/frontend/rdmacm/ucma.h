@@ -49,6 +49,7 @@
 #include <rdma/rdma_user_cm.h>
 
 #include "base/list.h"
+#include "base/reserve.h"
 #include "cm/conn.h"
 #include "verbs/device.h"
 
