@@ -4,10 +4,13 @@
 #include "base/id-table.h"
 
 #include <errno.h>
-#include <stdlib.h>
+
+#include "base/pages.h"
 
 /* Freed indexes that must be waiting before one is used again. */
 #define MIN_FREE 64
+
+#define PAGE_BYTES (ID_TABLE_PAGE_SIZE * sizeof(struct id_table_entry))
 
 void
 id_table_init(struct id_table *table)
@@ -17,6 +20,10 @@ id_table_init(struct id_table *table)
     }
     table->first_free = table->last_free = table->n_free = 0;
     table->next_new = 1;
+    for (uint32_t i = 0; i < ID_TABLE_N_EMPTY; i++) {
+        table->empty[i] = NULL;
+    }
+    table->n_emptied = 0;
 }
 
 /* Frees the table; not the objects in it. */
@@ -24,7 +31,7 @@ void
 id_table_uninit(struct id_table *table)
 {
     for (uint32_t i = 0; i < ID_TABLE_N_PAGES; i++) {
-        free(atomic_load(&table->pages[i]));
+        pages_unmap(atomic_load(&table->pages[i]), PAGE_BYTES);
     }
 }
 
@@ -36,7 +43,7 @@ get_entry(struct id_table *table, uint32_t index)
     struct id_table_entry *page = atomic_load(pagep);
 
     if (!page) {
-        page = calloc(ID_TABLE_PAGE_SIZE, sizeof *page);
+        page = pages_map(PAGE_BYTES);
         if (!page) {
             return NULL;
         }
@@ -173,13 +180,58 @@ id_table_remove_key(struct id_table *table, uint32_t key)
     return used;
 }
 
+static bool
+are_empty(const struct id_table_entry *entries, size_t n)
+{
+    for (size_t i = 0; i < n; i++) {
+        if (atomic_load_explicit(&entries[i].object, memory_order_relaxed)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* The 'n' 'entries' of a page of memory are empty.  They are freed, with their
+ * tags, if they still are when ID_TABLE_N_EMPTY other pages have followed. */
+static void
+note_empty(struct id_table *table, struct id_table_entry *entries, size_t n)
+{
+    for (uint32_t i = 0; i < ID_TABLE_N_EMPTY; i++) {
+        if (table->empty[i] == entries) {
+            return;
+        }
+    }
+
+    struct id_table_entry **oldest
+        = &table->empty[table->n_emptied++ % ID_TABLE_N_EMPTY];
+    if (*oldest && are_empty(*oldest, n)) {
+        pages_release(*oldest, *oldest + n, MADV_DONTNEED);
+    }
+    *oldest = entries;
+}
+
+/* As id_table_remove(), for a table that only id_table_add_at() fills. */
+bool
+id_table_remove_at(struct id_table *table, uint32_t index)
+{
+    struct id_table_entry *entry = id_table_entry(table, index);
+    uintptr_t object = entry ? atomic_exchange(&entry->object, 0) : 0;
+    size_t n = pages_round_up(1) / sizeof *entry;
+
+    if (object && n <= ID_TABLE_PAGE_SIZE && are_empty(entry - index % n, n)) {
+        note_empty(table, entry - index % n, n);
+    }
+    return object & 1;
+}
+
 /* Returns the next number in the cycle 1...'max' of 'index', which must have
- * an object.  The cycle outlives the object.  Only for tables without keys. */
+ * an object.  The cycle outlives the object until the entry's memory is freed,
+ * and then starts elsewhere.  Only for tables without keys. */
 uint8_t
 id_table_next_tag(struct id_table *table, uint32_t index, uint8_t max)
 {
     struct id_table_entry *entry = id_table_entry(table, index);
 
-    entry->tag = entry->tag % max + 1;
+    entry->tag = (entry->tag ? entry->tag : table->n_emptied) % max + 1;
     return entry->tag;
 }

@@ -12,10 +12,13 @@
  * one is not used again soon.  Keys, or bare indexes, can also be chosen
  * elsewhere, in the same table.
  *
+ * Bare indexes may go round all 2^24.  id_table_remove_at() therefore frees
+ * the memory of entries that have long been empty.
+ *
  *     table -> pages[index >> 12] -> entries[index & 0xfff] -> object
  *
  * Thread-safety: lookups need no lock; changes are serialized by the caller.
- * A page, once there, stays.  The object must outlive the lookup: the caller
+ * A page's addresses stay valid.  The object must outlive the lookup: the caller
  * says how (for memory regions: lanes).  Who finds it by id_table_use() leaves
  * a mark, so that whoever removes it knows whether there is anybody to wait
  * for. */
@@ -28,6 +31,9 @@
 #define ID_TABLE_PAGE_BITS 12
 #define ID_TABLE_PAGE_SIZE (1u << ID_TABLE_PAGE_BITS)
 #define ID_TABLE_N_PAGES (1u << (24 - ID_TABLE_PAGE_BITS))
+
+/* Pages of memory that stay although they are empty. */
+#define ID_TABLE_N_EMPTY 16
 
 struct id_table_entry {
     _Atomic uintptr_t object;   /* Its address, which is even; bit 0: it was
@@ -42,6 +48,8 @@ struct id_table {
     uint32_t first_free, last_free;     /* Queue of indexes; 0: empty. */
     uint32_t n_free;
     uint32_t next_new;          /* Lowest index never used. */
+    struct id_table_entry *empty[ID_TABLE_N_EMPTY];     /* A ring of those. */
+    uint32_t n_emptied;         /* Pages put into that ring, free-running. */
 };
 
 void id_table_init(struct id_table *);
@@ -51,6 +59,7 @@ int id_table_add_at(struct id_table *, uint32_t index, void *object);
 int id_table_add_key(struct id_table *, uint32_t key, void *object);
 bool id_table_replace(struct id_table *, uint32_t index, void *object);
 bool id_table_remove(struct id_table *, uint32_t index);
+bool id_table_remove_at(struct id_table *, uint32_t index);
 bool id_table_remove_key(struct id_table *, uint32_t key);
 uint8_t id_table_next_tag(struct id_table *, uint32_t index, uint8_t max);
 

@@ -15,7 +15,9 @@
  * Thread-safety: no state. */
 
 #include <stddef.h>
+#include <stdint.h>
 #include <sys/mman.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 /* Returns 'size' rounded up to whole pages of the host. */
@@ -35,6 +37,20 @@ pages_map(size_t size)
                    MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
 
     return p == MAP_FAILED ? NULL : p;
+}
+
+/* Frees the whole pages between 'start' and 'end', which then read as zeros.
+ * 'advice' is MADV_DONTNEED for private memory, and MADV_REMOVE for shared.
+ * Pages that the program has locked stay as they are. */
+static inline void
+pages_release(void *start, void *end, int advice)
+{
+    uintptr_t first = pages_round_up((uintptr_t) start);
+    uintptr_t last = pages_round_up((uintptr_t) end + 1) - pages_round_up(1);
+
+    if (first < last) {
+        syscall(SYS_madvise, first, last - first, advice);
+    }
 }
 
 /* Frees what pages_map() returned for 'size'.  Takes NULL. */

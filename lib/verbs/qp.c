@@ -164,7 +164,7 @@ enter_qp(struct device *device, struct qp *qp)
     }
     error = qp->engine->enter(qp);
     if (error) {
-        id_table_remove(&device->qps, qp->qpn);
+        id_table_remove_at(&device->qps, qp->qpn);
         return error;
     }
     list_push_back(&device->qp_list, &qp->device_node);
@@ -385,7 +385,7 @@ qp_destroy(struct qp *qp)
     ENGINES_CALL(device, objects.qp_stopping, qp);
     channel_unwish(device, qp);
     qp_unbind(qp);
-    if (id_table_remove(&device->qps, qp->qpn)) {
+    if (id_table_remove_at(&device->qps, qp->qpn)) {
         device_pass_lanes(device);      /* A lane's holder has looked it up. */
     }
     ENGINES_CALL(device, objects.qp_unbound, qp, true);

@@ -12,6 +12,7 @@
 #include "base/copy.h"
 #include "base/id-table.h"
 #include "base/list.h"
+#include "base/pages.h"
 #include "base/spinlock.h"
 #include "unit/test-core.h"
 
@@ -98,6 +99,51 @@ test_id_table_add_at(void)
         CU_ASSERT_EQUAL(id_table_add_at(&table, 77, &b), 0);
     }
     CU_ASSERT_PTR_EQUAL(id_table_lookup(&table, 77), &b);
+    id_table_uninit(&table);
+}
+
+static size_t
+count_resident_bytes(void)
+{
+    const size_t size = ID_TABLE_PAGE_SIZE * sizeof(struct id_table_entry);
+    size_t page_size = pages_round_up(1), n = 0;
+
+    for (uint32_t i = 0; i < ID_TABLE_N_PAGES; i++) {
+        unsigned char pages[16] = { 0 };
+
+        CU_ASSERT(!table.pages[i] || !mincore(table.pages[i], size, pages));
+        for (size_t j = 0; j < size / page_size; j++) {
+            n += pages[j] & 1 ? page_size : 0;
+        }
+    }
+    return n;
+}
+
+/* Waves of QPs walk through the numbers, and one of every 100 waves leaves a
+ * QP behind. */
+static void
+test_id_table_forgets_past_indexes(void)
+{
+    enum { WAVE = 1000, N_WAVES = 500, STAYS = 100 };
+    static int object;
+
+    id_table_init(&table);
+    for (uint32_t wave = 0; wave < N_WAVES; wave++) {
+        uint32_t first = 1 + wave * WAVE;
+
+        for (uint32_t i = 0; i < WAVE; i++) {
+            CU_ASSERT_FATAL(!id_table_add_at(&table, first + i, &object));
+        }
+        for (uint32_t i = !(wave % STAYS); i < WAVE; i++) {
+            id_table_remove_at(&table, first + i);
+        }
+    }
+    CU_ASSERT(count_resident_bytes()
+              <= (ID_TABLE_N_EMPTY + N_WAVES / STAYS) * pages_round_up(1));
+    for (uint32_t i = 0; i < N_WAVES * WAVE; i++) {
+        CU_ASSERT_FATAL(id_table_lookup(&table, 1 + i)
+                        == (i % (STAYS * WAVE) ? NULL : &object));
+    }
     id_table_uninit(&table);
 }
 
@@ -331,6 +377,7 @@ test_add_base(void)
     CU_ADD_TEST(suite, test_id_table_generations);
     CU_ADD_TEST(suite, test_id_table_random_model);
     CU_ADD_TEST(suite, test_id_table_add_at);
+    CU_ADD_TEST(suite, test_id_table_forgets_past_indexes);
     CU_ADD_TEST(suite, test_id_table_tells_of_use);
     CU_ADD_TEST(suite, test_id_table_add_key);
     CU_ADD_TEST(suite, test_list_order_and_removal);

@@ -399,7 +399,7 @@ vm_qp_destroy(struct vm_object *object)
         ud_finish(qp->core);
     }
     qp_destroy(qp->core);
-    id_table_remove(&dev->qps_by_qpn, qpn);
+    id_table_remove_at(&dev->qps_by_qpn, qpn);
     vm_object_destroy(object, &dev->qps);
     return 0;
 }
