@@ -30,11 +30,12 @@
 #define MAX_CONNECTIONS 500
 #define DEPTH 64                /* Of a send queue. */
 #define SIGNAL_EVERY 16
+#define N_WORDS 7
 #define SILENCE_MS 30000        /* Ends the program. */
 #define MAX_SAMPLES (1 << 20)
 
 #define SLOW_EVERY 100          /* Messages for each slow handler. */
-#define SLOW_US 3000
+#define SLOW_US 10000
 #define QUIET_GAP_US 10000      /* Between an echo and the next request. */
 #define USAGE_EVERY 16          /* Requests for each reading of the cost. */
 
@@ -44,7 +45,8 @@ static const char *const shape_names[] = { "steady", "blocks", "computes",
 #define N_SHAPES (sizeof shape_names / sizeof *shape_names)
 
 struct message {
-    uint64_t words[8];
+    uint64_t words[N_WORDS];
+    uint64_t is_last;           /* A quiet server ends with this one. */
 };
 
 struct connection {
@@ -176,8 +178,8 @@ send_message(struct connection *c)
     if (is_server) {
         c->out = c->in;
     } else {
-        c->out.words[c->n_sent % 8] = c->n_sent * MAX_CONNECTIONS
-                                      + (c - connections);
+        c->out.words[c->n_sent % N_WORDS] = c->n_sent * MAX_CONNECTIONS
+                                            + (c - connections);
     }
     check(c->id ? rdma_post_send(c->id, NULL, &c->out, sizeof c->out, c->mr,
                                  flags)
@@ -273,6 +275,13 @@ static void
 answer_quietly(struct connection *c)
 {
     send_message(c);
+    if (c->in.is_last) {
+        printf("%"PRIu64" requests took %f s and %ld wake-ups\n",
+               last_usage.n_requests - first_usage.n_requests,
+               last_usage.seconds - first_usage.seconds,
+               last_usage.n_sleeps - first_usage.n_sleeps);
+        exit(EXIT_SUCCESS);
+    }
     if (!(c->n_sent % USAGE_EVERY)) {
         struct timespec used;
         struct rusage usage;
@@ -282,15 +291,6 @@ answer_quietly(struct connection *c)
         last_usage = (struct usage) { c->n_sent, to_s(&used), usage.ru_nvcsw };
         first_usage = first_usage.n_requests ? first_usage : last_usage;
     }
-}
-
-static void
-print_usage(void)
-{
-    printf("%"PRIu64" requests took %f s and %ld wake-ups\n",
-           last_usage.n_requests - first_usage.n_requests,
-           last_usage.seconds - first_usage.seconds,
-           last_usage.n_sleeps - first_usage.n_sleeps);
 }
 
 static void
@@ -327,7 +327,6 @@ serve(long n)
 
     if (shape == SHAPE_QUIET) {
         answer = answer_quietly;
-        check(atexit(print_usage), "atexit");
     } else if (shape != SHAPE_STEADY) {
         answer = answer_slowly;
         errno = pthread_create(&(pthread_t) { 0 }, NULL, serve_second, NULL);
@@ -411,6 +410,10 @@ run_client(long n, double seconds)
                                 : take_sample(epoll_fd);
     }
     printf("%ld messages in %f s\n", 2 * n_echoes, now_s() - start_s);
+    if (shape == SHAPE_QUIET) {
+        connections[0].out.is_last = true;
+        ask(epoll_fd, &connections[0]);
+    }
     if (n_samples) {
         qsort(samples, n_samples, sizeof *samples, compare_samples);
         printf("median %.9f s, 99th percentile %.9f s\n",

@@ -125,7 +125,7 @@ def echo(run: Run, n_connections: int) -> Figures:
 def slow_handler(run: Run, shape: str) -> Figures:
     """Times a message for a second thread, while the handler is slow."""
     with echo_server(run, shape, 2) as (_, client):
-        return measure_latency(run, client + ['1'])
+        return measure_latency(run, client + ['2'])
 
 
 def quiet(run: Run, n_idle: int) -> Figures:
