@@ -47,6 +47,8 @@ libpvrdma_base_la_SOURCES = \
 	lib/base/tools.h \
 	lib/base/wake.c \
 	lib/base/wake.h \
+	lib/base/wrap.c \
+	lib/base/wrap.h \
 	lib/cm/conn.c \
 	lib/cm/conn.h \
 	lib/cm/table.c \

@@ -8,6 +8,8 @@
 
 #include <string.h>
 
+#include "base/wrap.h"
+
 static size_t
 bucket_of(uint32_t key)
 {
@@ -28,6 +30,7 @@ cm_table_init(struct cm_table *table, const struct cm_ops *ops)
 {
     memset(table, 0, sizeof *table);
     table->ops = ops;
+    table->last_number = wrap_first_count(WRAP_STEPS);
     list_init(&table->conns);
     for (size_t i = 0; i < CM_N_BUCKETS; i++) {
         list_init(&table->by_peer[i]);

@@ -228,7 +228,8 @@ copy_step(struct qp *qp, const struct swqe *wqe, struct remote remote)
 
     int error = transfer(&cursor, &remote, size);
     mr_holds_release(&holds);
-    sq_set_bypassed(&qp->sq, error ? 0 : done + size);
+    sq_set_bypassed(&qp->sq,
+                    error || done + size == wqe->length ? 0 : done + size);
     if (wqe->length > TRANSPORT_WHOLE) {
         turn_charge(&qp->sq.turn, size);       /* Shorter ones have no turn. */
     }

@@ -53,6 +53,8 @@
 /* The thread's own state. */
 struct background {
     struct watched_lanes watched;
+    uint32_t n_received;        /* The agent's packets at the last look. */
+    bool had_timers;            /* Others than the lanes', in the sleep. */
     uint64_t retry_ns;          /* When to try again. */
     uint32_t n_absent;          /* Tries in a row that found no port. */
     uint64_t ask_ns;            /* When to look what QPs wait for,
@@ -80,9 +82,28 @@ drain_doorbell(struct channel *channel)
     return true;
 }
 
+/* Handles an event of the doorbell or of a stream of 'channel'. */
+static void
+handle_channel_event(struct device *device, struct watched_lanes *watched,
+                     struct channel *channel)
+{
+    if (channel->doorbell >= 0 && !drain_doorbell(channel)) {
+        device_log(device, "channel %u: peer hung up", (unsigned) channel->id);
+        channel_hang_up(device, channel);
+    } else if (channel->stream) {
+        channel_stream_event(channel);
+    }
+    for (int i = 0; i < PORT_CHANNEL_MAX_LANES; i++) {
+        if (channel->lanes[i]) {
+            background_wake_lane(watched, channel->lanes[i]);
+        }
+    }
+}
+
 /* Handles epoll's 'events'; the mutex is held. */
 static void
-handle_events(struct device *device, const struct epoll_event *events, int n)
+handle_events(struct device *device, struct watched_lanes *watched,
+              const struct epoll_event *events, int n)
 {
     for (int i = 0; i < n; i++) {
         void *ptr = events[i].data.ptr;
@@ -101,14 +122,12 @@ handle_events(struct device *device, const struct epoll_event *events, int n)
             struct channel *channel = ptr;
             if (channel->is_hca) {
                 shadow_channel_event(channel);
-            } else if (channel->doorbell >= 0 && !drain_doorbell(channel)) {
-                device_log(device, "channel %u: peer hung up",
-                           (unsigned) channel->id);
-                channel_hang_up(device, channel);
-            } else if (channel->stream) {
-                channel_stream_event(channel);
+            } else {
+                handle_channel_event(device, watched, channel);
+                continue;
             }
         }
+        watched->is_stale = true;       /* Any lane may have work. */
     }
     channel_reap(device);
 }
@@ -195,14 +214,22 @@ prepare_sleep(struct device *device, struct background *bg)
         timeout = spread_timeout(device);
     }
     shorten(&timeout, ask_again(device, bg, now));
-    shorten(&timeout, control_timeout_ms(device, now));
     shorten(&timeout, qp_goal_timeout_ms(device, now));
     shorten(&timeout, hca_transport_timeout_ms(device));
+
+    /* The agent's messages and the work of those timers may touch any lane. */
+    bool has_timers = timeout != INT_MAX;
+    bg->watched.is_stale |= bg->had_timers || has_timers
+                            || bg->n_received != device->attach.n_received;
+    bg->had_timers = has_timers;
+    bg->n_received = device->attach.n_received;
+    shorten(&timeout, control_timeout_ms(device, now));
     shorten(&timeout, cm_timeout_ms(device, now));
     shorten(&timeout, background_prepare_lanes(device, &bg->watched, now));
     shorten(&timeout, blockage_run(device, now));
     if (ud_run_device(device) || attach_wants_write(&device->attach)) {
         timeout = BACKGROUND_TICK_MS;   /* Nobody tells when there is room. */
+        bg->had_timers = true;
     }
     return timeout == INT_MAX ? -1 : timeout;
 }
@@ -238,7 +265,7 @@ static void *
 background_main(void *device_)
 {
     struct device *device = device_;
-    struct background bg = { 0 };
+    struct background bg = { .watched.is_stale = true };
     struct epoll_event events[32];
     struct list ready;
     bool more = false;
@@ -255,11 +282,12 @@ background_main(void *device_)
                            sizeof events / sizeof events[0],
                            more ? 0 : timeout);
         begin_control(device);
-        handle_events(device, events, n < 0 ? 0 : n);
+        handle_events(device, &bg.watched, events, n < 0 ? 0 : n);
         device_read_agent(device);
         qp_move_run(device, clock_now_ns());
         qp_goal_run(device, clock_now_ns());
-        spread_run(device, clock_now_ns());
+        spread_run(device, bg.watched.lanes, bg.watched.n_active,
+                   clock_now_ns());
         ud_run_device(device);
         ENGINES_CALL(device, device.run, device);
         fail_qps_of_failed_cqs(device);

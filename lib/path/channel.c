@@ -78,6 +78,8 @@ channel_open_lane(struct device *device, struct channel *channel, int shm_fd,
         }
         return error;
     }
+    transport->kick_fd = device->kick_fd;
+    transport->ignores_acks = !device->attach.is_vm;
     spin_lock(&lane->lock);
     lane_set_transport(lane, transport);
     pacer_attach(lane);
@@ -173,6 +175,14 @@ open_tap(struct device *device, struct channel *channel, int fd, uint32_t mtu)
     return error;
 }
 
+static void
+refuse_channel(struct device *device, uint32_t id, int error)
+{
+    device_log(device, "channel %u: %s", (unsigned) id, strerror(error));
+    refusal_report_resource(device, "open a channel to a peer", error);
+    attach_refuse_channel(&device->attach, id);
+}
+
 /* CHANNEL: there is a way to another endpoint.  'fds' become ours. */
 void
 channel_handle_new(void *device_, const struct port_msg_channel *msg,
@@ -185,6 +195,9 @@ channel_handle_new(void *device_, const struct port_msg_channel *msg,
 
     if (!channel || (msg->path != PORT_PATH_MEMCPY && !stream)
         || msg->side > 1 || (stream && msg->loop)) {
+        if (!channel) {
+            refuse_channel(device, msg->channel, ENOMEM);
+        }
         free(channel);
         for (int i = 0; i < 2 && fds[i] >= 0; i++) {
             close(fds[i]);
@@ -208,10 +221,7 @@ channel_handle_new(void *device_, const struct port_msg_channel *msg,
                 : stream ? channel_stream_open(device, channel, fds[0], 0, 0)
                 : open_memory(device, channel, fds[0], msg);
     if (error) {
-        device_log(device, "channel %u: %s", (unsigned) msg->channel,
-                   strerror(error));
-        refusal_report_resource(device, "open a channel to a peer", error);
-        attach_refuse_channel(&device->attach, msg->channel);
+        refuse_channel(device, msg->channel, error);
         channel_close(device, channel);
         return;
     }

@@ -435,6 +435,7 @@ get_requester(struct qp *qp, const struct export_qp *x)
         || (x->held && x->n_before_held > x->n_sends)) {
         return EINVAL;
     }
+    r->tail = r->sent = 0;
     r->head = x->n_sends;
     r->psn = psn;
     r->psn_high = high;

@@ -216,18 +216,20 @@ look_at(struct lane *lane, uint64_t now_ns)
     }
 }
 
-/* Looks whether lanes are contended, now and then.  The mutex is held. */
+/* Looks now and then whether the 'lanes' in use are contended.  The mutex is
+ * held. */
 void
-spread_run(struct device *device, uint64_t now_ns)
+spread_run(struct device *device, struct lane *const lanes[], size_t n_lanes,
+           uint64_t now_ns)
 {
     run_tds(device, now_ns);
     if (now_ns < device->paths->spread_ns) {
         return;
     }
     device->paths->spread_ns = now_ns + PERIOD_NS;
-    for (size_t i = 1; i < device->n_lanes; i++) {
-        look_at(device->lanes[i], now_ns);
-        bulk_run(device->lanes[i], now_ns);
+    for (size_t i = 0; i < n_lanes; i++) {
+        look_at(lanes[i], now_ns);
+        bulk_run(lanes[i], now_ns);
     }
 }
 

@@ -29,6 +29,7 @@
  * Thread-safety: what is noted are atomics and hints.  The rest is guarded by
  * the device's mutex. */
 
+#include <stddef.h>
 #include <stdint.h>
 
 struct channel;
@@ -36,7 +37,8 @@ struct device;
 struct lane;
 struct qp;
 
-void spread_run(struct device *, uint64_t now_ns);
+void spread_run(struct device *, struct lane *const lanes[], size_t n_lanes,
+                uint64_t now_ns);
 void spread_want_tds(struct device *, uint64_t now_ns);
 int spread_timeout(const struct device *);
 void spread_bound(struct qp *, uint64_t now_ns);

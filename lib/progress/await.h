@@ -16,7 +16,7 @@
  *
  * The thread keeps a lane in this way only while that pays (deferral.h).
  * Otherwise the lane stays with the progress thread, and the waiting thread
- * merely looks at it while it spins.
+ * at most looks at it while it spins.
  *
  * Three kinds of lane stay with the progress thread, which alone hears of
  * their messages: those of an adapter, those of a process with itself, and

@@ -27,17 +27,12 @@
  * that the peer has consumed, sends them again, where messages get lost. */
 #define REPLAY_NS (200 * CLOCK_NS_PER_MS)
 
-/* What the progress thread alone knows of a lane. */
-struct lane_watch {
-    struct lane *lane;
-    uint32_t seen_polls;        /* The lane's 'polls' at the last look. */
-    uint32_t judged_polls;      /* 'polls' when it was judged last whose lane
-                                 * this is... */
-    uint64_t judged_ns;         /* ...which was then. */
-    uint64_t left_ns;           /* Since when pollers have it. */
-    uint64_t replayed_ns;       /* Last look for what to send again... */
-    uint32_t replayed_heard;    /* ...and 'n_heard' then. */
-};
+/* Between two trims of a transport.  Memory unused for so long is freed. */
+#define TRIM_NS CLOCK_NS_PER_S
+
+/* Rounds after a wake-up that visit no lane at rest: one for the message, and
+ * one that finds no other. */
+#define FIRST_ROUNDS 2
 
 /* Lets epoll tell when there is something to be received from the stream of
  * 'lane', which is held, or, if that is wanted, room in it.  Returns false if
@@ -107,6 +102,35 @@ end_visit(struct lane *lane)
     return wake_flush();
 }
 
+static void
+put_lane(struct watched_lanes *watched, size_t index, struct lane *lane)
+{
+    watched->lanes[index] = lane;
+    lane->watch.index = index;
+}
+
+static void
+swap_lanes(struct watched_lanes *watched, size_t a, size_t b)
+{
+    struct lane *lane = watched->lanes[a];
+
+    put_lane(watched, a, watched->lanes[b]);
+    put_lane(watched, b, lane);
+}
+
+/* Ends the rest of 'lane'. */
+void
+background_wake_lane(struct watched_lanes *watched, struct lane *lane)
+{
+    size_t index = lane->watch.index;
+
+    if (index >= watched->n || watched->lanes[index] != lane) {
+        watched->is_stale = true;
+    } else if (index >= watched->n_active) {
+        swap_lanes(watched, index, watched->n_active++);
+    }
+}
+
 /* What a round of visits found. */
 struct round {
     bool work;
@@ -121,11 +145,10 @@ struct round {
 
 /* Serves one lane if that is for us to do. */
 static void
-serve_lane(struct lane_watch *w, struct round *round)
+serve_lane(struct lane *lane, struct round *round)
 {
-    struct lane *lane = w->lane;
     bool polled = atomic_load_explicit(&lane->polls, memory_order_relaxed)
-                  != w->seen_polls
+                  != lane->watch.seen_polls
                   && !server_is_recalled(lane_server(lane));
     bool work = false;
 
@@ -158,17 +181,23 @@ serve_lane(struct lane_watch *w, struct round *round)
     round->work = round->work || work;
 }
 
-/* Visits the 'watched' lanes but the first, the limbo.  Returns false if the
- * thread is to sleep. */
+/* Visits the active 'watched' lanes.  With 'is_spinning' the thread does not
+ * hear doorbells soon, so messages end the rest of the others.  Returns false
+ * if the thread is to sleep. */
 static bool
 run_round(struct device *device, struct watched_lanes *watched,
-          uint64_t now_ns)
+          bool is_spinning, uint64_t now_ns)
 {
     struct waiter *waiter = &watched->waiter;
     struct round round = { .work = false };
 
-    for (size_t i = 1; i < watched->n; i++) {
-        serve_lane(&watched->lanes[i], &round);
+    for (size_t i = watched->n_active; is_spinning && i < watched->n; i++) {
+        if (lane_needs_visit(watched->lanes[i], &round.has_asked)) {
+            background_wake_lane(watched, watched->lanes[i]);
+        }
+    }
+    for (size_t i = 0; i < watched->n_active; i++) {
+        serve_lane(watched->lanes[i], &round);
     }
     if (!round.work && !round.has_woken) {
         if (round.nap) {
@@ -193,8 +222,9 @@ background_serve(struct device *device, struct watched_lanes *watched)
 {
     uint64_t now_ns = clock_now_ns();
     uint64_t end_ns = now_ns + SERVE_NS;
+    unsigned int n_rounds = 0;
 
-    while (run_round(device, watched, now_ns)
+    while (run_round(device, watched, ++n_rounds > FIRST_ROUNDS, now_ns)
            && !atomic_load_explicit(&device->stop, memory_order_relaxed)) {
         now_ns = clock_now_ns();
         if (now_ns >= end_ns
@@ -223,9 +253,9 @@ run_qp_timers(struct lane *lane, uint64_t now, bool replay)
 
 /* Runs the timers of a lane, which is held. */
 static void
-run_lane_timers(struct lane_watch *w, uint64_t now)
+run_lane_timers(struct lane *lane, uint64_t now)
 {
-    struct lane *lane = w->lane;
+    struct lane_watch *w = &lane->watch;
     bool replay = false;
 
     lane_check_stuck(lane, now);
@@ -242,6 +272,12 @@ run_lane_timers(struct lane_watch *w, uint64_t now)
     if (lane->n_waiting || replay) {
         run_qp_timers(lane, now, replay);
     }
+    if (now >= w->trim_ns) {
+        w->trim_ns = now + TRIM_NS;
+        if (lane->transport->has_excess) {
+            lane->transport->ops->trim(lane->transport);
+        }
+    }
 }
 
 /* Asks the peer of 'lane', which is held and which nobody polls, to ring when
@@ -252,18 +288,21 @@ guard(struct lane *lane)
 {
     if (lane->stream.fd >= 0) {
         return false;           /* See watch_stream(). */
-    } else if (!lane->guarded) {
-        lane->guarded = true;
-        lane->transport->ops->set_asleep(lane->transport, true);
-        return true;
     }
-    return false;
+
+    struct transport_lane *t = lane->transport;
+    bool is_confirmation = lane->guarded;
+
+    t->is_guarded |= is_confirmation && lane->ring;
+    t->ops->set_asleep(t, true);
+    lane->guarded = true;
+    return lane->ring ? !t->is_guarded : !is_confirmation;
 }
 
 /* Returns how long we may sleep at most with respect to 'lane', which is held,
  * in milliseconds; INT_MAX for as long as we like. */
 static int
-lane_timeout_ms(const struct lane *lane, bool tick)
+lane_timeout_ms(const struct lane *lane, bool tick, uint64_t now)
 {
     if (tick || needs_tick(lane)) {
         return BACKGROUND_TICK_MS;
@@ -276,16 +315,17 @@ lane_timeout_ms(const struct lane *lane, bool tick)
     /* What lies unread is looked at again when it is time to ring. */
     return lane->stuck_ns
            ? lane->ring_after_ns / CLOCK_NS_PER_MS + BACKGROUND_TICK_MS
-           : INT_MAX;
+           : lane->transport->has_excess
+           ? (lane->watch.trim_ns - now) / CLOCK_NS_PER_MS + 1 : INT_MAX;
 }
 
 /* Returns when we look again whether pollers still have the lane, in
  * milliseconds: after half the time that they have had it. */
 static int
-polled_timeout_ms(const struct lane_watch *w, uint64_t now)
+polled_timeout_ms(const struct lane *lane, uint64_t now)
 {
-    uint64_t ms = (now - w->left_ns) / (2 * CLOCK_NS_PER_MS);
-    uint64_t most = w->lane->pace->polled_ms;
+    uint64_t ms = (now - lane->watch.left_ns) / (2 * CLOCK_NS_PER_MS);
+    uint64_t most = lane->pace->polled_ms;
 
     return ms < BACKGROUND_TICK_MS ? BACKGROUND_TICK_MS
            : ms < most ? ms : most;
@@ -294,11 +334,12 @@ polled_timeout_ms(const struct lane_watch *w, uint64_t now)
 /* Returns how long the program may take for its next visits.  A sleeper hands
  * its lane over itself, unless it is cancelled. */
 static uint64_t
-grace_ns(const struct lane_watch *w)
+grace_ns(const struct lane *lane)
 {
-    enum server server = lane_server(w->lane);
-    int ms = server == SERVER_POLLER ? polled_timeout_ms(w, w->judged_ns)
-                                     : BACKGROUND_TICK_MS;
+    enum server server = lane_server(lane);
+    int ms = server == SERVER_POLLER
+             ? polled_timeout_ms(lane, lane->watch.judged_ns)
+             : BACKGROUND_TICK_MS;
 
     return server == SERVER_SLEEPER ? DEFERRAL_SERVE_NS : ms * CLOCK_NS_PER_MS;
 }
@@ -308,15 +349,17 @@ grace_ns(const struct lane_watch *w)
  * may have been woken just now, and again, and they had no time since.
  * Pollers also lose the lane if one of its CQs was armed meanwhile. */
 static void
-judge_pollers(struct lane_watch *w, uint64_t now)
+judge_pollers(struct lane *lane, uint64_t now)
 {
-    struct lane *lane = w->lane;
+    struct lane_watch *w = &lane->watch;
     uint32_t polls = atomic_load_explicit(&lane->polls, memory_order_relaxed);
     uint32_t n = polls - w->judged_polls;
-    /* A thread that moves large messages visits rarely, but holds the lock. */
-    bool is_polled = n >= LANE_POLLS_PER_TICK
+    /* A thread that moves large messages visits rarely, but holds the lock.  A
+     * lane at rest gathers the polls that were meant for the CQ's others. */
+    bool is_polled = (n >= LANE_POLLS_PER_TICK
+                      && n >= (now - w->judged_ns) / CLOCK_NS_PER_MS)
                      || (n && spin_is_taken(&lane->lock));
-    bool is_due = now - w->judged_ns >= grace_ns(w);
+    bool is_due = now - w->judged_ns >= grace_ns(lane);
     enum server_event check = is_polled ? SERVER_CHECK_POLLED
                               : is_due ? SERVER_CHECK_IDLE
                               : SERVER_CHECK_EARLY;
@@ -343,7 +386,8 @@ pollers_suffice(struct lane *lane, uint64_t now)
     if (atomic_load_explicit(&lane->may_lose, memory_order_relaxed)
         || atomic_load_explicit(&lane->n_waiting, memory_order_relaxed)
         || atomic_load_explicit(&s->is_silent, memory_order_relaxed)
-        || lane_stream_is_over(lane)) {
+        || lane_stream_is_over(lane)
+        || (lane->path == PORT_PATH_MEMCPY && now >= lane->watch.trim_ns)) {
         return false;
     }
     return now < atomic_load_explicit(&s->check_ns, memory_order_relaxed)
@@ -354,17 +398,15 @@ pollers_suffice(struct lane *lane, uint64_t now)
 /* Prepares one lane for our sleep.  Returns how long we may sleep at most, in
  * milliseconds; INT_MAX for as long as we like. */
 static int
-prepare_lane(struct device *device, struct lane_watch *w, uint64_t now)
+prepare_lane(struct device *device, struct lane *lane, uint64_t now)
 {
-    struct lane *lane = w->lane;
-
-    judge_pollers(w, now);
+    judge_pollers(lane, now);
     bool polled = lane_is_polled(lane);
     bool tick = server_has_visitors(lane_server(lane));
 
     if (polled && pollers_suffice(lane, now)) {
         lane->guarded = false;
-        return polled_timeout_ms(w, now);    /* Without disturbing them. */
+        return polled_timeout_ms(lane, now);    /* Without disturbing them. */
     }
 
     begin_visit(lane);
@@ -402,7 +444,7 @@ prepare_lane(struct device *device, struct lane_watch *w, uint64_t now)
     int timeout = INT_MAX;
     if (lane->transport) {
         if (!quiet || lane->stream.watched || lane->transport->wants_looks) {
-            run_lane_timers(w, now);
+            run_lane_timers(lane, now);
         }
         lane_push(lane);
         if (lane->held_up && intake_is_limited(&device->intake)) {
@@ -411,43 +453,55 @@ prepare_lane(struct device *device, struct lane_watch *w, uint64_t now)
                    && !lane_stream_is_over(lane)) {
             tick = !watch_stream(device, lane) || tick;
         }
-        timeout = lane_timeout_ms(lane, tick);
+        timeout = lane_timeout_ms(lane, tick, now);
     }
     spin_unlock(&lane->lock);
     end_visit(lane);
     return timeout;
 }
 
-/* Adds the new lanes of 'device' to '*watched'.  The mutex is held.  Returns
- * false if they have to wait for memory. */
-bool
+/* If '*watched' is stale, makes it the lanes of 'device', all active.  It
+ * stays stale if there is no memory for that.  The mutex is held. */
+void
 background_watch_lanes(struct device *device, struct watched_lanes *watched)
 {
-    if (watched->n < device->n_lanes) {
-        struct lane_watch *lanes = realloc(
-            watched->lanes, device->allocated_lanes * sizeof *lanes);
-        if (!lanes) {
-            return false;
-        }
-        for (; watched->n < device->n_lanes; watched->n++) {
-            lanes[watched->n]
-                = (struct lane_watch) { .lane = device->lanes[watched->n] };
-        }
-        watched->lanes = lanes;
+    if (!watched->is_stale) {
+        return;
     }
-    return true;
+    device_retire_lanes(device);
+    if (watched->allocated < device->allocated_lanes) {
+        struct lane **lanes = realloc(watched->lanes, device->allocated_lanes
+                                                      * sizeof(struct lane *));
+        if (lanes) {
+            watched->lanes = lanes;
+            watched->allocated = device->allocated_lanes;
+        }
+    }
+
+    size_t n = device->n_lanes - 1;
+    watched->is_stale = n > watched->allocated;
+    watched->n = watched->n_active = watched->is_stale ? watched->allocated
+                                                       : n;
+    for (size_t i = 0; i < watched->n; i++) {
+        put_lane(watched, i, device->lanes[i + 1]);
+    }
 }
 
-/* As prepare_lane(), for all lanes of 'device'.  The mutex is held. */
+/* As prepare_lane(), for the lanes of 'device' that are not at rest.  The
+ * mutex is held. */
 int
 background_prepare_lanes(struct device *device, struct watched_lanes *watched,
                          uint64_t now)
 {
-    int timeout = background_watch_lanes(device, watched) ? INT_MAX
-                                                          : BACKGROUND_TICK_MS;
+    background_watch_lanes(device, watched);
 
-    for (size_t i = 1; i < watched->n; i++) {
-        int at_most = prepare_lane(device, &watched->lanes[i], now);
+    int timeout = watched->is_stale ? BACKGROUND_TICK_MS : INT_MAX;
+    for (size_t i = watched->n_active; i--;) {
+        int at_most = prepare_lane(device, watched->lanes[i], now);
+
+        if (at_most == INT_MAX) {
+            swap_lanes(watched, i, --watched->n_active);
+        }
         timeout = at_most < timeout ? at_most : timeout;
     }
     return timeout;

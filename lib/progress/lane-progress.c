@@ -125,7 +125,8 @@ lane_check_stuck(struct lane *lane, uint64_t now_ns)
 {
     struct transport_lane *t = lane->transport;
 
-    if (!t || !t->ops->pending(t)) {
+    if (!t || !t->ops->pending(t)
+        || (lane->ring && ring_has_woken(lane->ring))) {
         lane->stuck_ns = 0;
         lane->ring_after_ns = RING_AFTER_NS;
     } else if (!lane->stuck_ns) {
@@ -260,6 +261,9 @@ take_from_slots(struct lane *lane, struct ring_end *ring,
     expect_reply(&v, rx.slots);
     if (PV_UNLIKELY(!dispatch(&v, true))) {
         return 0;
+    }
+    if (chan_flags(w0) & CHAN_ACK_REQ) {
+        lane->ack_is_awaited = true;
     }
     atomic_store_explicit(&lane->next, ring_advance(ring, rx.slots),
                           memory_order_relaxed);

@@ -168,14 +168,20 @@ void volley_leave(struct lane *, bool left);
 #define BACKGROUND_TICK_MS 1    /* Between two looks at what is under way. */
 
 /* The lanes as the progress thread knows them.  They live as long as the
- * device, so they can be served without the mutex. */
+ * device, so they can be served without the mutex.
+ *
+ * A lane is at rest if the thread has no timer for it, and its peer will wake
+ * the thread.  A wake-up by one peer visits no other lane that is at rest. */
 struct watched_lanes {
-    struct lane_watch *lanes;   /* The owner frees it. */
-    size_t n;
+    struct lane **lanes;        /* The owner frees it.  Lacks the limbo. */
+    size_t n, allocated;
+    size_t n_active;            /* The first ones; the others are at rest. */
+    bool is_stale;              /* All of the device's lanes need a visit. */
     struct waiter waiter;       /* How long the thread spins over them. */
 };
 
-bool background_watch_lanes(struct device *, struct watched_lanes *);
+void background_wake_lane(struct watched_lanes *, struct lane *);
+void background_watch_lanes(struct device *, struct watched_lanes *);
 bool background_serve(struct device *, struct watched_lanes *);
 int background_prepare_lanes(struct device *, struct watched_lanes *,
                              uint64_t now_ns);

@@ -195,7 +195,7 @@ responder_replies_done(struct qp *qp, struct cq_poller *poller)
     } else if (resp->syndrome) {
         nak(qp, resp->syndrome);
     } else if (resp->again || resp->acked != responder_ack_psn(qp)) {
-        responder_enlist(qp, qp_lane(qp));
+        responder_owe(qp);
     }
 }
 
@@ -532,14 +532,21 @@ responder_flush(struct qp *qp, struct cq_poller *poller)
 void
 lane_flush(struct lane *lane)
 {
+    struct ring_end *ring = lane->ring;
     uint32_t n = 0;
 
+    if (ring) {
+        ring->up.sends_idle_acks = !lane->ack_is_awaited;
+    }
     for (; !list_is_empty(&lane->ack_list); n++) {
         struct list *node = lane->ack_list.next;
         responder_send_owed(LIST_ELEMENT(node, struct qp, resp.ack_node));
         if (lane->ack_list.next == node) {
             break;              /* No room. */
         }
+    }
+    if (ring) {
+        ring->up.sends_idle_acks = false;
     }
     lane->ack_is_awaited = !list_is_empty(&lane->ack_list);
     lane->ack_due_ns = 0;

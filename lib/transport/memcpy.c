@@ -14,12 +14,18 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "base/pages.h"
 #include "base/syscalls.h"
+#include "base/wrap.h"
 #include "transport/ring.h"
 
 /* How much may be consumed before the producer is told. */
 #define PUBLISH_SLOTS 64
 #define PUBLISHES_PER_POOL 16
+
+/* The part of a pool that stays in memory while a lane is idle. */
+#define KEPT_SIZE (32 * 1024)
+#define KEPT_GRANULES (KEPT_SIZE / CHAN_POOL_GRANULE)
 
 _Static_assert(CHAN_SMALL_POOL_SIZE >= 2 * CHAN_MAX_SEGMENT, "small pool");
 
@@ -50,17 +56,16 @@ memcpy_ring(struct transport_lane *lane_)
     }
 }
 
-/* Rings the peer, which has asked for it. */
-void
-ring_wake(struct ring_end *lane)
+/* Returns the number of slots written. */
+static uint32_t
+tx_head(const struct ring_end *lane)
 {
-    atomic_store_explicit(&lane->tx->asleep, 0, memory_order_relaxed);
-    memcpy_ring(&lane->up);
+    return lane->tx_lap + (uint32_t) (lane->tx_slot - lane->tx->ring);
 }
 
 /* Learns from the consumer how far it is.  What it says is believed only as
  * far as it can harm the consumer alone: a nonsensical count makes the ring
- * look full. */
+ * look full, and frees nothing of the pool. */
 static void
 read_consumed(struct ring_end *lane)
 {
@@ -68,16 +73,59 @@ read_consumed(struct ring_end *lane)
      * frees. */
     uint64_t word = atomic_load_explicit(&lane->tx->consumed,
                                          memory_order_acquire);
+    uint32_t n_freed = (uint32_t) (word >> 32) - lane->pool_consumed;
+
     lane->consumed = word;
-    lane->pool_consumed = word >> 32;
+    if (n_freed <= lane->pool_head - lane->pool_consumed) {
+        lane->pool_consumed += n_freed;
+    }
 }
 
 /* Returns the number of slots that are not known to be consumed. */
 static uint32_t
 n_used(const struct ring_end *lane)
 {
-    return lane->tx_lap + (uint32_t) (lane->tx_slot - lane->tx->ring)
-           - lane->consumed;
+    return tx_head(lane) - lane->consumed;
+}
+
+/* Returns true if the message just published can wait for the next one that
+ * wakes the peer.  Such messages must not fill the ring. */
+static bool
+may_lie_unread(struct ring_end *lane, uint32_t peer_asleep)
+{
+    if (!lane->up.sends_idle_acks || !(peer_asleep & CHAN_ASLEEP_NO_ACKS)) {
+        return false;
+    }
+    read_consumed(lane);
+    return n_used(lane) < PUBLISH_SLOTS;
+}
+
+/* Rings the peer, which has asked for it. */
+void
+ring_wake(struct ring_end *lane)
+{
+    _Atomic uint32_t *word = &lane->tx->asleep;
+    uint32_t peer_asleep = atomic_load_explicit(word, memory_order_relaxed);
+
+    if (may_lie_unread(lane, peer_asleep)) {
+        if (lane->rung_at + 1 == tx_head(lane) || n_used(lane) == 1) {
+            lane->rung_at = tx_head(lane);
+        }
+        return;
+    }
+
+    bool is_last = (peer_asleep & ~CHAN_ASLEEP_NO_ACKS) != 2;
+    atomic_store_explicit(word, is_last ? 0 : peer_asleep - 1,
+                          memory_order_relaxed);
+    lane->rung_at = tx_head(lane);
+    memcpy_ring(&lane->up);
+}
+
+/* Returns true if the peer needs no further doorbell for what was sent. */
+bool
+ring_has_woken(const struct ring_end *lane)
+{
+    return lane->rung_at == tx_head(lane);
 }
 
 /* Starts a new lap if it is due, and sets the producer's limit.  Returns
@@ -173,6 +221,43 @@ send_slots(struct ring_end *lane, struct chan_hdr hdr,
     return 0;
 }
 
+static bool
+pool_is_empty(struct ring_end *lane)
+{
+    if (lane->pool_consumed != lane->pool_head) {
+        read_consumed(lane);
+    }
+    return lane->pool_consumed == lane->pool_head;
+}
+
+/* A payload lies beyond KEPT_SIZE. */
+static void
+note_excess(struct ring_end *lane)
+{
+    lane->has_used_excess = true;
+    if (PV_UNLIKELY(!lane->up.has_excess)) {
+        lane->up.has_excess = true;
+        if (lane->up.kick_fd) {
+            sys_write(lane->up.kick_fd, &(uint64_t) { 1 }, sizeof(uint64_t));
+        }
+    }
+}
+
+static void
+memcpy_trim(struct transport_lane *lane_)
+{
+    struct ring_end *lane = ring_cast(lane_);
+    uint8_t *pool = lane->tx->pool;
+
+    if (!lane->has_used_excess && pool_is_empty(lane)) {
+        pages_release(pool + KEPT_SIZE,
+                      pool + (size_t) lane->n_granules * CHAN_POOL_GRANULE,
+                      MADV_REMOVE);
+        lane->up.has_excess = false;
+    }
+    lane->has_used_excess = false;
+}
+
 /* Takes 'n' contiguous granules.  Returns 0 and the first in '*startp', or
  * EAGAIN. */
 static int
@@ -180,8 +265,14 @@ pool_alloc(struct ring_end *lane, uint32_t n, uint32_t *startp)
 {
     uint32_t size = lane->n_granules;
     uint32_t start = lane->pool_head & (size - 1);
-    uint32_t skip = start + n > size ? size - start : 0;
 
+    /* An empty pool starts again, so that single messages touch few pages. */
+    if (start && start + n > KEPT_GRANULES && pool_is_empty(lane)) {
+        lane->pool_consumed = lane->pool_head += size - start;
+        start = 0;
+    }
+
+    uint32_t skip = start + n > size ? size - start : 0;
     for (int try = 0; ; try++) {
         uint32_t used = lane->pool_head - lane->pool_consumed;
         if (used <= size && size - used >= skip + n) {
@@ -194,6 +285,9 @@ pool_alloc(struct ring_end *lane, uint32_t n, uint32_t *startp)
     }
     lane->pool_head += skip + n;
     *startp = skip ? 0 : start;
+    if (*startp + n > KEPT_GRANULES) {
+        note_excess(lane);
+    }
     return 0;
 }
 
@@ -386,8 +480,15 @@ memcpy_set_asleep(struct transport_lane *lane_, bool asleep)
 {
     struct ring_end *lane = ring_cast(lane_);
 
-    atomic_store_explicit(&lane->rx->asleep, asleep,
-                          memory_order_seq_cst);
+    /* A second doorbell keeps the request standing over the next message. */
+    uint32_t count = lane_->is_guarded ? 2 : 1;
+    uint32_t flag = lane_->ignores_acks ? CHAN_ASLEEP_NO_ACKS : 0;
+    uint32_t old = atomic_exchange(&lane->rx->asleep,
+                                   asleep ? count | flag : 0);
+
+    if (!old || (old & CHAN_ASLEEP_NO_ACKS) > flag) {
+        lane_->is_guarded = false;
+    }
     /* The caller looks at the ring after this; the flag must be out first. */
     atomic_thread_fence(memory_order_seq_cst);
 }
@@ -422,8 +523,25 @@ static const struct transport_ops memcpy_ops = {
     .pending = memcpy_pending,
     .set_asleep = memcpy_set_asleep,
     .ring = memcpy_ring,
+    .trim = memcpy_trim,
     .close = memcpy_close,
 };
+
+static void
+start_counts(struct ring_end *lane)
+{
+    uint32_t slots = wrap_first_count(CHAN_N_SLOTS);
+    uint32_t granules = wrap_first_count(CHAN_POOL_GRANULES);
+
+    lane->tx_lap = lane->consumed = lane->rung_at = slots;
+    lane->rx_lap = lane->published = slots;
+    lane->pool_head = lane->pool_consumed = granules;
+    lane->pool_tail = lane->pool_published = granules;
+    if (slots) {
+        atomic_compare_exchange_strong(&lane->tx->consumed, &(uint64_t) { 0 },
+                                       (uint64_t) granules << 32 | slots);
+    }
+}
 
 /* Opens the 'side' (0 or 1) of a channel whose memory, 'size' bytes, is
  * 'shm_fd' (not taken; -1 for private memory of this process).  'flags' says
@@ -465,6 +583,7 @@ memcpy_lane_open(int shm_fd, uint64_t size, unsigned int side,
                                    : (void *) (lane->shm + !side * size / 2);
     lane->tx_slot = lane->tx_limit = lane->tx->ring;
     lane->tx_phase = RING_PHASE;
+    start_counts(lane);
     lane->doorbell = doorbell_fd;
     lane->owns_doorbell = !(flags & MEMCPY_BORROWS);
     lane->local = flags & MEMCPY_LOCAL;

@@ -41,6 +41,8 @@ struct ring_end {
     uint32_t consumed;          /* Slots known to be consumed. */
     uint32_t pool_head;         /* Granules taken. */
     uint32_t pool_consumed;     /* Granules known to be consumed. */
+    uint32_t rung_at;           /* Slots written at the last doorbell. */
+    bool has_used_excess;       /* Since the last trim(). */
 
     /* Consumer. */
     struct chan_dir *rx;
@@ -59,6 +61,7 @@ struct ring_end {
 };
 
 void ring_wake(struct ring_end *);
+bool ring_has_woken(const struct ring_end *);
 struct chan_slot *ring_spread(struct chan_slot *, size_t ext_size,
                               const uint8_t *src, size_t size, uint64_t phase);
 void ring_collect(uint8_t *dst, const uint8_t *src, size_t first, size_t size);

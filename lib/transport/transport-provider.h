@@ -172,6 +172,10 @@ struct transport_ops {
     void (*set_asleep)(struct transport_lane *, bool asleep);
     void (*ring)(struct transport_lane *);
 
+    /* Frees memory that was not used since the last call.  To be called now
+     * and then while 'has_excess' is set. */
+    void (*trim)(struct transport_lane *);
+
     /* Nothing is there just now, and the caller is about to sleep.  Returns
      * true if so much comes so fast that he does better to nap for
      * TRANSPORT_NAP_NS, without being woken; else he calls set_asleep().
@@ -216,6 +220,17 @@ struct transport_lane {
                                  * has come, and no backlog has shrunk. */
     uint32_t slack_ms;          /* Set by silent(): how long that may last
                                  * merely because the network is slow. */
+
+    bool is_guarded;            /* Set by the core when no message can have
+                                 * slipped past set_asleep().  That clears it
+                                 * if the peer has used up the last request. */
+    bool ignores_acks;          /* Set by the core: set_asleep() asks for no
+                                 * doorbell with an ACK that completes no
+                                 * signaled request. */
+    bool sends_idle_acks;       /* Set by the core while it sends those. */
+    bool has_excess;            /* It holds memory that trim() may free. */
+    int kick_fd;                /* Set by the core: an eventfd to be written
+                                 * when 'has_excess' is set; 0: none. */
 
     uint32_t rest;              /* Set by the core before send(), which clears
                                  * it if it wants to know: bytes of payload

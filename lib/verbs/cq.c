@@ -8,6 +8,7 @@
 #include <stdlib.h>
 
 #include "base/clock.h"
+#include "base/wrap.h"
 #include "verbs/device-private.h"
 #include "verbs/explain.h"
 #include "verbs/lane.h"
@@ -76,6 +77,7 @@ prepare_cq(struct device *device, uint32_t depth, const struct cq_ops *ops,
     }
     *cq = (struct cq) { .device = device, .ops = ops, .aux = aux,
                         .ring = ring, .mask = size - 1, .depth = depth };
+    cq->head = cq->tail = cq->solicited_head = wrap_first_count(WRAP_STEPS);
     cq_set_detour(cq, CQ_DETOUR_KEPT, ops->push != NULL);
     spin_init(&cq->lock);
     atomic_init(&cq->lanes, lanes);

@@ -149,6 +149,7 @@ struct device {
     uint32_t n_freed;           /* QP numbers given back, free-running. */
     struct lane **lanes;        /* All there are, [0] is the limbo. */
     size_t n_lanes, allocated_lanes;
+    size_t n_spare_lanes;       /* Unused ones, which follow the 'n_lanes'. */
     struct intake intake;
     struct pacer_limit limit;
     struct rate_bucket spare_bucket;    /* If the port's cannot be mapped. */
@@ -236,6 +237,7 @@ void device_count_direct(struct device *, int n_regions);
 void device_note_not_direct(struct device *, enum counters_not_direct);
 void device_note_unwatched(struct device *, int why);
 int device_new_lane(struct device *, struct lane **);
+void device_retire_lanes(struct device *);
 
 /* session-leases.c */
 void device_put_quota(struct device *, enum port_lease_kind);

@@ -218,32 +218,60 @@ device_note_unwatched(struct device *device, int why)
     spin_unlock(&device->refusals_lock);
 }
 
+/* Returns true if 'lane' has neither a channel nor a QP, and then makes it as
+ * good as new.  The mutex is held. */
+static bool
+recycle_lane(struct device *device, struct lane *lane)
+{
+    spin_lock(&lane->lock);
+    bool unused = lane->dead && !lane->map.n && !lane->channel;
+    if (unused) {
+        lane->unknown = false;
+        lane->gone = (struct lane_gone) { .next = 0 };
+        lane->stuck_ns = 0;
+        lane->n_arriving = lane->n_told = 0;
+        lane->spread.score = lane->spread.n_periods = 0;
+        lane->spread.user = 0;
+        volley_reset(&lane->volley);
+        deferral_reset(&lane->deferral);
+        lane->deferred_ns = 0;
+        lane_forget_mrs(lane);
+        ENGINES_CALL(device, device.lane_quiesce, lane);
+    }
+    spin_unlock(&lane->lock);
+    return unused;
+}
+
+/* Moves unused lanes behind the others, where no loop visits them.  The mutex
+ * is held. */
+void
+device_retire_lanes(struct device *device)
+{
+    for (size_t i = device->n_lanes; i > 1; i--) {
+        struct lane *lane = device->lanes[i - 1];
+
+        if (!lane->owner && recycle_lane(device, lane)) {
+            device->lanes[i - 1] = device->lanes[--device->n_lanes];
+            device->lanes[device->n_lanes] = lane;
+            device->n_spare_lanes++;
+        }
+    }
+}
+
 /* Makes, or reuses, a lane without a transport.  The mutex is held.  Returns
  * 0 or ENOMEM. */
 int
 device_new_lane(struct device *device, struct lane **lanep)
 {
-    for (size_t i = 1; i < device->n_lanes; i++) {
-        struct lane *lane = device->lanes[i];
+    device_retire_lanes(device);
+    if (device->n_spare_lanes) {
+        struct lane *lane = *lanep = device->lanes[device->n_lanes++];
+
+        device->n_spare_lanes--;
         spin_lock(&lane->lock);
-        bool unused = lane->dead && !lane->map.n && !lane->channel;
-        if (unused) {
-            lane->dead = false;
-            lane->unknown = false;
-            lane->gone = (struct lane_gone) { .next = 0 };
-            lane->stuck_ns = 0;
-            lane->n_arriving = lane->n_told = 0;
-            lane->spread.score = lane->spread.n_periods = 0;
-            lane->spread.user = 0;
-            volley_reset(&lane->volley);
-            deferral_reset(&lane->deferral);
-            lane->deferred_ns = 0;
-        }
+        lane->dead = false;
         spin_unlock(&lane->lock);
-        if (unused) {
-            *lanep = lane;
-            return 0;
-        }
+        return 0;
     }
 
     if (device->n_lanes == device->allocated_lanes) {
@@ -329,7 +357,7 @@ void
 device_uninit(struct device *device)
 {
     attach_uninit(&device->attach);
-    for (size_t i = 0; i < device->n_lanes; i++) {
+    for (size_t i = 0; i < device->n_lanes + device->n_spare_lanes; i++) {
         lane_uninit(device->lanes[i]);
         free(device->lanes[i]);
     }

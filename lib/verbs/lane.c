@@ -9,6 +9,7 @@
 #include <sys/mman.h>
 
 #include "base/clock.h"
+#include "base/wrap.h"
 #include "verbs/device-private.h"
 #include "verbs/mr.h"
 #include "verbs/qp.h"
@@ -32,6 +33,8 @@ lane_init(struct lane *lane, struct device *device)
 {
     *lane = (struct lane) { .device = device, .pace = &memcpy_pace };
     lane->stream = LANE_NO_STREAM;
+    lane->polls = lane->n_heard = lane->flush_at
+        = wrap_first_count(WRAP_STEPS);
     lane->bell = -1;
     volley_reset(&lane->volley);
     lane_forget_mrs(lane);
@@ -105,6 +108,20 @@ lane_note_deferred(struct lane *lane)
     if (!lane->device->attach.is_vm) {
         atomic_store_explicit(&lane->deferred_ns, absence_begin(),
                               memory_order_relaxed);
+    }
+}
+
+/* A QP of 'lane', which is held, waits for the ACK of a request that may be
+ * unsignaled.  From now on every ACK wakes this end. */
+void
+lane_await_acks(struct lane *lane)
+{
+    struct transport_lane *t = lane->transport;
+
+    if (t && PV_UNLIKELY(t->ignores_acks)) {
+        t->ignores_acks = false;
+        t->ops->set_asleep(t, true);
+        device_kick(lane->device);
     }
 }
 

@@ -186,6 +186,19 @@ struct lane_sleep {
                                  * the background thread's; or 0. */
 };
 
+/* What the progress thread alone knows of a lane. */
+struct lane_watch {
+    uint32_t index;             /* In its struct watched_lanes. */
+    uint32_t seen_polls;        /* The lane's 'polls' at the last look. */
+    uint32_t judged_polls;      /* 'polls' when it was judged last whose lane
+                                 * this is... */
+    uint64_t judged_ns;         /* ...which was then. */
+    uint64_t left_ns;           /* Since when pollers have it. */
+    uint64_t replayed_ns;       /* Last look for what to send again... */
+    uint32_t replayed_heard;    /* ...and 'n_heard' then. */
+    uint64_t trim_ns;           /* When the transport is trimmed next. */
+};
+
 struct lane {
     struct spinlock lock;
 
@@ -300,6 +313,7 @@ struct lane {
     /* The progress thread's notes on the doorbell. */
     bool rung;                  /* Someone asks us to serve it. */
     bool guarded;               /* 'asleep' was set. */
+    struct lane_watch watch;
 
     struct deferral deferral;
     _Atomic uint64_t deferred_ns;       /* Since when output waits for the
@@ -547,6 +561,7 @@ lane_is_of_loop(const struct lane *lane)
 }
 
 void lane_note_deferred(struct lane *);
+void lane_await_acks(struct lane *);
 
 static inline uint64_t
 lane_deferred_ns(const struct lane *lane)

@@ -9,6 +9,7 @@
 #include <errno.h>
 #include <sched.h>
 
+#include "base/wrap.h"
 #include "verbs/cq.h"
 #include "verbs/device-private.h"
 #include "verbs/pull.h"
@@ -270,7 +271,7 @@ rq_flush(struct qp *qp, struct cq_poller *poller)
 void
 rq_reset(struct qp *qp)
 {
-    atomic_store(&qp->rq->head, 0);
-    atomic_store(&qp->rq->tail, 0);
+    atomic_store(&qp->rq->head, wrap_first_count(WRAP_STEPS));
+    atomic_store(&qp->rq->tail, wrap_first_count(WRAP_STEPS));
     atomic_store(&qp->rq->starved, false);
 }

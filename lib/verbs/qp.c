@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/wrap.h"
 #include "verbs/cq.h"
 #include "verbs/device-private.h"
 #include "verbs/mr.h"
@@ -132,6 +133,8 @@ init_queues(struct qp *qp, const struct qp_init *init)
         return error;
     }
     qp->rq = &qp->own_rq;
+    qp->sq.head = qp->sq.sent = qp->sq.tail = wrap_first_count(WRAP_STEPS);
+    qp->rq->head = qp->rq->tail = wrap_first_count(WRAP_STEPS);
     spin_init(&qp->rq->lock);
     list_init(&qp->resp.ack_node);
     list_init(&qp->windows);

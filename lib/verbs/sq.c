@@ -6,6 +6,7 @@
 #include <errno.h>
 
 #include "base/clock.h"
+#include "base/wrap.h"
 #include "verbs/cq.h"
 #include "verbs/device-private.h"
 #include "verbs/explain.h"
@@ -130,7 +131,7 @@ void
 sq_reset(struct qp *qp)
 {
     forget_sends(qp);
-    qp->sq.head = qp->sq.sent = qp->sq.tail = 0;
+    qp->sq.head = qp->sq.sent = qp->sq.tail = wrap_first_count(WRAP_STEPS);
     qp->sq.source_left = false;
     sq_start(qp, 0);
 }
@@ -225,6 +226,8 @@ sq_drain(struct qp *qp)
     r->held = r->draining = true;
     if (r->tail == r->held_from) {
         sq_drained(qp);
+    } else {
+        lane_await_acks(qp_lane(qp));
     }
 }
 
@@ -294,6 +297,8 @@ sq_local_run(struct qp *qp, struct swqe *wqe, struct cq_poller *poller)
         if (r->source_left) {
             sq_pull(qp);
         }
+    } else {
+        lane_await_acks(qp_lane(qp));
     }
     return 0;
 }

@@ -7,6 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/wrap.h"
 #include "verbs/device-private.h"
 #include "verbs/mr.h"
 #include "verbs/pull.h"
@@ -44,6 +45,7 @@ srq_create(struct pd *pd, uint32_t max_wr, uint32_t max_sge, void *aux,
     srq->rq.wq.max_inline = 0;
     srq->device = pd->device;
     srq->pd = pd;
+    srq->rq.head = srq->rq.tail = wrap_first_count(WRAP_STEPS);
     srq->aux = aux;
     spin_init(&srq->rq.lock);
     spin_init(&srq->consumer_lock);

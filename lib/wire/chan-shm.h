@@ -16,7 +16,7 @@
  *     | ring: N_SLOTS x 64 bytes |  written by the producer
  *     +--------------------------+ CHAN_CTL_OFS
  *     | consumed  (own line)     |  written by the consumer
- *     | asleep    (own line)     |  set by the consumer, cleared by producer
+ *     | asleep    (own line)     |  set by the consumer, lowered by producer
  *     | marks     (own lines)    |  written by the consumer: see marks.h
  *     +--------------------------+ CHAN_POOL_OFS
  *     | pool: POOL_SIZE bytes    |  written by the producer
@@ -35,10 +35,15 @@
  *
  * Pool.  A byte ring for payload too long for slots.  The producer allocates
  * contiguous pieces in order, 64-byte granules; the slot that names a piece
- * returns it by being consumed.
+ * returns it by being consumed.  The producer may skip the rest of a lap.
  *
  * 'consumed' says how far the consumer is: slots in the low half, pool
  * granules in the high half, both free-running.
+ *
+ * 'asleep' is the number of messages, 0 to 2, for which the consumer wants its
+ * doorbell rung.  The producer lowers it with each, and may set it to 0.  With
+ * CHAN_ASLEEP_NO_ACKS the producer need not ring for an ACK that no request
+ * has asked for.
  *
  * Trust: every byte may change at any time under a hostile peer.  Offsets
  * and counts only; each word is read once into a copy, the copy is checked,
@@ -54,6 +59,7 @@
 #define CHAN_HEAD_BODY 48               /* Body bytes of a head slot. */
 #define CHAN_CONT_BODY 56               /* Body bytes of a continuation. */
 #define CHAN_N_MARKS 256
+#define CHAN_ASLEEP_NO_ACKS 4           /* A flag beside the count. */
 #define CHAN_POOL_SIZE (1u << 20)       /* Power of two. */
 #define CHAN_POOL_GRANULE 64
 #define CHAN_POOL_GRANULES (CHAN_POOL_SIZE / CHAN_POOL_GRANULE)

@@ -92,6 +92,7 @@ CONFORMANCE_SOURCES = \
 	tests/conformance/path/moves.c \
 	tests/conformance/verbs/order.c \
 	tests/conformance/verbs/pages.c \
+	tests/conformance/progress/idle.c \
 	tests/conformance/progress/partial.c \
 	tests/conformance/verbs/rd.c \
 	tests/conformance/verbs/rules.c \

@@ -369,7 +369,7 @@ serve(struct wait *wait, uint64_t start_ns)
     if (!result && may_spin && call->timeout_ns && loop_has_lanes()) {
         result = spin(wait, end_ns);
     }
-    while (!result && loop_has_lanes() && wait->await.kept) {
+    while (!result && loop_has_lanes()) {
         uint64_t now_ns = clock_now_ns();
 
         if (now_ns < end_ns) {
@@ -425,7 +425,7 @@ loop_wait(const struct loop_call *call)
         loop_forget();
     } else if (enter(&wait)) {
         collect_lanes(&wait.await, start_ns);
-        result = serve(&wait, start_ns);
+        result = wait.await.kept ? serve(&wait, start_ns) : 0;
         error = result < 0 ? errno : error;
     }
     if (wait.has_entered && loop_has_lanes()) {

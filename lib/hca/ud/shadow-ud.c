@@ -9,6 +9,7 @@
 
 #include "base/copy.h"
 #include "base/pages.h"
+#include "base/wrap.h"
 #include "hca/memory/shadow-memory.h"
 #include "hca/state/shadow-state.h"
 #include "transport/transport-provider.h"
@@ -25,7 +26,8 @@ struct shadow_ud {
     struct hca_mr *mr;
     struct offload_ah **ahs;     /* Of what is being sent, by its buffer;
                                  * lane's, as what follows. */
-    uint32_t sent, done;        /* Datagrams, free-running. */
+    uint64_t sent, done;        /* Datagrams.  'max_send' need not divide 2^32,
+                                 * so these must not wrap. */
     bool in_slot;
     bool runs;                  /* The device takes and brings datagrams. */
     bool broken;                /* It failed: see shadow_ud_mend(). */
@@ -47,7 +49,7 @@ recv_buffer(const struct shadow_qp *s, uint32_t i)
 }
 
 static uint8_t *
-send_buffer(const struct shadow_qp *s, uint32_t i)
+send_buffer(const struct shadow_qp *s, uint64_t i)
 {
     return recv_buffer(s, s->max_recv + i % s->max_send);
 }
@@ -87,6 +89,7 @@ shadow_ud_make(struct shadow_qp *s)
         return ENOMEM;
     }
     s->ud = u;
+    u->sent = u->done = wrap_first_count(WRAP_STEPS);
     u->size = pages_round_up((size_t) (s->max_recv + s->max_send)
                              * BUFFER_SIZE);
     u->buffers = pages_map(u->size);
@@ -384,7 +387,7 @@ shadow_ud_send(struct qp *qp, const struct lane *lane, const struct swqe *wqe,
         copy_large(buffer + at, iov[i].base, iov[i].size);
     }
     const struct hca_datagram d = {
-        .wr_id = s->wr_id | u->sent,
+        .wr_id = s->wr_id | (uint32_t) u->sent,
         .sge = { (uintptr_t) buffer, wqe->length, hca_mr_lkey(u->mr) },
         .ah = ah->hca, .qpn = wqe->to.qpn, .qkey = qkey,
         .has_imm = wqe->opcode == WR_SEND_WITH_IMM, .imm = wqe->imm,
@@ -449,8 +452,8 @@ shadow_ud_completed(struct shadow_qp *s, const struct hca_wc *wc,
         if (!wc->status) {
             received(s, wc, poller);
         }
-    } else if (i - u->done < u->sent - u->done) {
-        while (u->done != i + 1) {
+    } else if (i - (uint32_t) u->done < u->sent - u->done) {
+        while ((uint32_t) u->done != i + 1) {
             shadow_ah_put(u->ahs[u->done++ % s->max_send]);
         }
         if (PV_UNLIKELY(u->wants_room)) {

@@ -74,6 +74,7 @@ struct conf_mode {
     enum doorbells doorbells;   /* Of the VMs; 0 means trapped. */
     unsigned int direct_ports;  /* As fake_agent_set_direct() takes them... */
     unsigned int ring_owners;   /* ...and these. */
+    bool wraps;                 /* Counts start just below 2^32. */
     uint8_t path_mtu;           /* As enum ibv_mtu; 0 means 4096 bytes. */
     struct fake_router_faults faults;   /* With FAKE_ROCE. */
 };
@@ -140,7 +141,7 @@ extern const struct conf_case data_cases[], order_cases[], rnr_cases[],
     manners_cases[],
     control_cases[], pages_cases[], partial_cases[], rd_cases[], srq_cases[],
     lane_cases[], move_cases[], move_trouble_cases[], uc_cases[];
-extern const struct conf_case stream_cases[], sleep_cases[];
+extern const struct conf_case stream_cases[], sleep_cases[], idle_cases[];
 extern const struct conf_case path_cases[], path_hca_cases[],
     path_back_cases[];
 extern const struct conf_case binding_cases[], bulk_cases[];

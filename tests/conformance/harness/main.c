@@ -31,6 +31,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "base/wrap.h"
 #include "conformance/harness/conf.h"
 #include "hca/ibv/hca.h"
 #include "support/cunit-run.h"
@@ -63,6 +64,10 @@ static const struct conf_mode modes[] = {
     { .name = "direct", .direct_ports = ~0u },
     { .name = "direct-mixed", .direct_ports = ~0u, .ring_owners = 1 << 0 },
     { .name = "vm-direct", .vm = true, .direct_ports = ~0u },
+    { .name = "wrap", .wraps = true, .direct_ports = ~0u },
+    { .name = "wrap-tcp", .wraps = true, .streams = FAKE_TCP },
+    { .name = "wrap-hca", .wraps = true, .streams = FAKE_HCA },
+    { .name = "wrap-vm", .wraps = true, .vm = true },
     { .name = "roce", .streams = FAKE_ROCE },
     { .name = "roce-256", .streams = FAKE_ROCE, .path_mtu = 1 },
     { .name = "roce-lossy", .streams = FAKE_ROCE,
@@ -149,6 +154,7 @@ static const struct {
     { "partial", partial_cases },
     { "stream", stream_cases },
     { "sleep", sleep_cases, .not_vm = VM_NO_LANES },
+    { "idle", idle_cases, .not_vm = VM_NO_LANES },
     { "path", path_cases, .not_by_roce = true },
     { "path-hca", path_hca_cases },
     { "path-back", path_back_cases },
@@ -498,6 +504,7 @@ run_mode(size_t mode, const char *word)
         hca_set_lookup(fake_lookup);
     }
     conf_mode = &modes[mode];
+    wrap_is_near = conf_mode->wraps;
     conf_agent = fake_agent_create();
     for (size_t suite = 0; suite < N_SUITES; suite++) {
         add_suite(mode, suite, word);

@@ -279,6 +279,24 @@ test_native_flood(void)
     with_peer(flood);
 }
 
+/* The depth does not divide 2^32, which a count passes in mode "wrap-hca". */
+static void
+flood_odd_queue(struct ud_pair *p)
+{
+    struct conf_opts opts = conf_default_opts();
+
+    opts.max_send_wr = 7;
+    p->qa = ud_qp(p->a, &opts, UD_QKEY);
+    REQUIRE(p->qa && p->qa->native);
+    flood(p);
+}
+
+static void
+test_native_odd_depth(void)
+{
+    with_peer(flood_odd_queue);
+}
+
 /* Does the peer's datagram reach our receive? */
 static bool
 arrives(struct ud_pair *p, const uint8_t gid[16], uint32_t qkey)
@@ -546,6 +564,7 @@ const struct conf_case ud_native_cases[] = {
     CASE(test_native_ping_pong, ON_MEMCPY),
     CASE(test_native_and_ports_mixed, ON_MEMCPY),
     CASE(test_native_flood, ON_MEMCPY),
+    CASE(test_native_odd_depth, ON_MEMCPY),
     CASE(test_native_keeps_others_out, ON_MEMCPY),
     CASE(test_native_device_fails, ON_MEMCPY),
     CASE(test_native_refused, ON_MEMCPY),

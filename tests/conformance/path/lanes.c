@@ -40,6 +40,15 @@ test_lanes_open_at_both_ends(void)
     REQUIRE(conf_roundtrip(&p));
 }
 
+static size_t
+count_allocated(struct device *device)
+{
+    pthread_mutex_lock(&device->mutex);
+    size_t n = device->n_lanes + device->n_spare_lanes;
+    pthread_mutex_unlock(&device->mutex);
+    return n;
+}
+
 /* They end with their channel, and can be had anew. */
 static void
 test_lanes_end_with_their_channel(void)
@@ -50,7 +59,7 @@ test_lanes_end_with_their_channel(void)
     REQUIRE(conf_roundtrip(&p));
     for (int round = 0; round < 3; round++) {
         REQUIRE(conf_lanes_become(&p, 3, true));
-        size_t n_lanes = p.a->device->n_lanes;
+        size_t n_lanes = count_allocated(p.a->device);
         fake_agent_revoke_all(conf_agent);
         uint64_t deadline = clock_now_ns() + conf_ms(1000) * CLOCK_NS_PER_MS;
         while (conf_state(p.qa) != QPS_ERR
@@ -64,7 +73,7 @@ test_lanes_end_with_their_channel(void)
         REQUIRE(conf_connect(p.qb, 0, p.qa->qpn, NULL));
         REQUIRE(conf_roundtrip(&p));
         REQUIRE(conf_count_lanes(p.qa) == 1);
-        REQUIRE(p.a->device->n_lanes == n_lanes);       /* Used again. */
+        REQUIRE(count_allocated(p.a->device) == n_lanes);       /* Used again. */
     }
 }
 

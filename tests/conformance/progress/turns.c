@@ -12,6 +12,7 @@
 #include <string.h>
 #include <sys/socket.h>
 
+#include "base/wrap.h"
 #include "conformance/verbs/ud.h"
 #include "progress/progress.h"
 #include "rc/requester.h"
@@ -78,10 +79,10 @@ charged(const struct flow *f)
         return (int64_t) TURN_BYTES
                * chan_psn_diff(q->ring[q->first].psn, f->first_psn);
     }
-    int64_t n_segments = (int64_t) r->sent * chan_n_segments(f->size)
+    int64_t n_sent = r->sent - wrap_first_count(WRAP_STEPS);
+    int64_t n_segments = n_sent * chan_n_segments(f->size)
                          + r->sent_ofs / CHAN_MAX_SEGMENT;
-    return (int64_t) r->sent * f->size + r->sent_ofs
-           + n_segments * TURN_MESSAGE;
+    return n_sent * f->size + r->sent_ofs + n_segments * TURN_MESSAGE;
 }
 
 /* Posts to 'f', with 'wr_id', its number.  What comes by two lanes is not for

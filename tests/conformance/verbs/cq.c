@@ -269,6 +269,15 @@ join_by(const struct conf_pair *p, struct cq *cq, struct qp **qap,
            && conf_connect(*qbp, 0, (*qap)->qpn, NULL);
 }
 
+static bool
+comes_to_hold(const struct cq *cq, uint32_t n)
+{
+    CONF_WHILE (conf_ms(1000), cq->head - cq->tail < n) {
+        usleep(100);
+    }
+    return cq->head - cq->tail >= n;
+}
+
 /* Who destroys or resets a QP, and polls for others, hears no more of it. */
 static void
 test_no_completions_of_the_dead(void)
@@ -287,7 +296,7 @@ test_no_completions_of_the_dead(void)
         REQUIRE(!conf_send(qa[i % 3], i, p.a->buf, 8));
         REQUIRE(conf_expect(p.a, i, WC_SUCCESS));
     }
-    REQUIRE(conf_until(&cq->head, 9, conf_ms(1000)));
+    REQUIRE(comes_to_hold(cq, 9));
     conf_qp_destroy(p.b, qb[0]);
     REQUIRE(!qp_modify(qb[2], &reset, QP_STATE));
     REQUIRE(cq_poll(cq, 16, wc) == 3);
@@ -315,7 +324,7 @@ test_resize_keeps_completions(void)
         REQUIRE(conf_expect(p.a, i, WC_SUCCESS));
     }
     /* A device keeps them until somebody looks. */
-    REQUIRE(conf_until(&cq->head, 10, conf_ms(1000)));
+    REQUIRE(comes_to_hold(cq, 10));
     REQUIRE(cq_poll(cq, 3, wc) == 3);
     REQUIRE(cq_resize(cq, 6) == EINVAL);
     REQUIRE(cq_resize(cq, 0) == EINVAL);

@@ -262,6 +262,29 @@ test_direct_path_changes(void)
     }
 }
 
+/* Each WRITE of two pieces takes the place in the send queue that the last one
+ * had, as it does after 2^32 requests. */
+static void
+test_direct_copy_starts_anew(void)
+{
+    struct conf_pair p;
+
+    REQUIRE(conf_pair_open(&p, NULL) && becomes_direct(&p, p.b->mr));
+    for (uint32_t i = 1; i <= 3; i++) {
+        struct conf_wr wr = write_to(&p, p.b->mr, 0);
+        size_t size = (size_t) i * 8192;
+
+        wr.n_sge = 2;
+        wr.sge[1] = conf_sge(p.a, p.a->buf + 8, size - 8);
+        conf_fill(p.a->buf, size, i);
+        REQUIRE(!conf_post(p.qa, &wr) && conf_expect(p.a, 0, WC_SUCCESS));
+        REQUIRE(conf_is_filled(p.b->buf, size, i));
+        qp_lock(p.qa);
+        p.qa->sq.head = p.qa->sq.sent = --p.qa->sq.tail;
+        qp_unlock_idle(p.qa);
+    }
+}
+
 /* The receiver copies a large SEND from the sender's region. */
 static void
 test_direct_large_send(void)
@@ -388,6 +411,7 @@ test_direct_keeps_to_the_domain(void)
 const struct conf_case direct_cases[] = {
     CASE(test_direct_matches_model, NOT_LOSSY | NOT_RELOADED),
     CASE_NOT_VM(test_direct_path_changes, ON_DIRECT, "the path suite has it"),
+    CASE_NOT_VM(test_direct_copy_starts_anew, ON_DIRECT, VM_CALLS_CORE),
     CASE(test_direct_large_send, ON_DIRECT | NOT_RELOADED),
     CASE(test_direct_stale_reference, ON_DIRECT | NOT_RELOADED),
     CASE(test_direct_ends_with_its_rights, ON_DIRECT | NOT_RELOADED),
