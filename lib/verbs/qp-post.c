@@ -67,6 +67,9 @@ gather(struct lane *lane)
 {
     if (!deferral_pays(&lane->deferral)) {
         lane_push(lane);
+        if (lane_is_in_set(lane)) {
+            lane_want_visits(lane, true);       /* That ends the absence. */
+        }
     }
     lane_note_deferred(lane);
 }

@@ -30,6 +30,7 @@ static __thread struct {
     uint64_t sent_ns;           /* When replies began to gather. */
     uint64_t rest_until_ns;     /* The thread takes no lanes before then. */
     uint64_t mask;              /* Signals that are blocked outside handlers. */
+    bool has_mask;
     struct waiter waiter;
 } self;
 
@@ -179,6 +180,7 @@ note_usual_mask(void)
 
     pthread_sigmask(SIG_BLOCK, NULL, &mask);
     self.mask = to_bits(&mask);
+    self.has_mask = true;
 }
 
 static void
@@ -208,9 +210,7 @@ loop_note_event(const struct cq *cq, uint64_t now_ns)
         || now_ns < self.rest_until_ns) {
         return;
     }
-
-    bool is_first = !self.n_lanes || self.generation != current;
-    if (is_first) {
+    if (!self.n_lanes || self.generation != current) {
         self.n_lanes = self.n_events = 0;
         self.generation = current;
         self.returned_ns = now_ns;
@@ -227,7 +227,7 @@ loop_note_event(const struct cq *cq, uint64_t now_ns)
     if (must_send) {
         self.sent_ns = clock_now_ns();
     }
-    if (is_first && self.n_lanes) {
+    if (self.n_lanes && !self.has_mask) {
         note_usual_mask();
     }
 }
@@ -391,6 +391,7 @@ has_usual_mask(const struct wait *wait)
     uint64_t bits = to_bits(wait->mask);
 
     if (bits & ~self.mask) {
+        self.has_mask = false;  /* The program may have changed it. */
         return false;
     }
     if (!wait->call->mask) {
