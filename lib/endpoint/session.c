@@ -184,6 +184,14 @@ wish_everything(struct device *device)
 }
 
 static void
+finish_resuming(struct device *device)
+{
+    device->down = false;
+    device->resumed_ns = clock_now_ns();
+    wish_everything(device);
+}
+
+static void
 handle_attrs(void *device_, const struct port_msg_attrs_reply *msg)
 {
     struct device *device = device_;
@@ -224,8 +232,7 @@ handle_attrs(void *device_, const struct port_msg_attrs_reply *msg)
                       channel_get_resume_flags(channel), channel->serial);
     }
     if (!device->n_resuming) {
-        device->down = false;
-        wish_everything(device);
+        finish_resuming(device);
     }
 }
 
@@ -327,8 +334,7 @@ handle_leased(void *device_, uintptr_t cookie, int error,
     }
     if (device->n_resuming && !--device->n_resuming
         && error != ECONNRESET) {
-        device->down = false;
-        wish_everything(device);
+        finish_resuming(device);
     }
 }
 

@@ -135,6 +135,7 @@ struct device {
     struct attach attach;
     uint32_t session;           /* Its id, as the agent counts. */
     bool down;                  /* The agent went; its successor is awaited. */
+    uint64_t resumed_ns;        /* When 'down' last ended; 0: never. */
     _Atomic bool sole_writer;   /* See handover_claim_writes(); read under a
                                  * lane too. */
     struct device_attr attr;    /* 'max_*' are constant. */

@@ -37,6 +37,7 @@
 /* How long a QP that has left waits for a word of its peer, at least; and for
  * it to leave, too, and to hear where to go. */
 #define ANSWER_NS (500 * CLOCK_NS_PER_MS)
+#define PATIENCE_NS (PORT_PATIENCE_MS * CLOCK_NS_PER_MS)
 #define PARK_NS (20000 * CLOCK_NS_PER_MS)
 
 /* Is 'qp' on its way from a device, for good? */
@@ -352,17 +353,26 @@ run_holds(struct shadow_qp *s, uint64_t now_ns)
 }
 
 /* Returns how long 's', which has left, waits for a word of its peer.  A QP
- * that has lost its own port or device still has its retries to spend. */
+ * that has lost its own port or device still has its retries to spend.
+ *
+ * The word comes by both agents.  Silence therefore says little of the peer if
+ * the fault is known to be here, or while our agent restarts. */
 static uint64_t
-answer_time_ns(const struct shadow_qp *s)
+answer_time_ns(const struct shadow_qp *s, uint64_t now_ns)
 {
+    const struct device *device = s->sl->device;
     uint64_t timeout_ns = sq_ack_timeout_ns(s->qp);
+    uint64_t budget_ns = s->failed ? 0 : timeout_ns >= PARK_NS ? PARK_NS
+                         : timeout_ns * (s->qp->attr.retry_cnt + 1u);
 
-    if (s->failed) {
-        return ANSWER_NS;
+    if (atomic_load_explicit(&device->fails_fast, memory_order_relaxed)) {
+        return ANSWER_NS + budget_ns;
     }
-    return timeout_ns < PARK_NS
-           ? ANSWER_NS + timeout_ns * (s->qp->attr.retry_cnt + 1u) : PARK_NS;
+    if (device->down
+        || (device->resumed_ns && now_ns < device->resumed_ns + PATIENCE_NS)) {
+        return PARK_NS;
+    }
+    return s->failed ? ANSWER_NS : PATIENCE_NS + budget_ns;
 }
 
 /* Goes on with 's', which has left. */
@@ -383,7 +393,8 @@ run_left(struct shadow_qp *s, uint64_t now_ns)
         arrive(s, now_ns);
     } else if ((now_ns >= s->leave_ns
                 || (!s->peer_leave
-                    && now_ns + PARK_NS >= s->leave_ns + answer_time_ns(s)))
+                    && now_ns + PARK_NS
+                       >= s->leave_ns + answer_time_ns(s, now_ns)))
                && !s->peer_gone) {
         spin_lock(&lane->lock);
         s->peer_gone = true;

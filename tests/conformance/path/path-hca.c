@@ -371,22 +371,51 @@ test_hca_port_flushes(void)
     REQUIRE(came_once(&p) && conf_roundtrip(&p));
 }
 
-/* A QP whose port goes down spends its retries on waiting for slow agents. */
+/* The uplink is lost while the agent is away for longer than the retries last.
+ * Only with 'flushes' does the QP learn that the fault is its own port's. */
 static void
-test_hca_port_down_with_slow_agent(void)
+lose_uplink_and_agent(bool flushes)
 {
+    struct conf_opts opts = conf_patient_opts();
     struct conf_pair p;
 
     SKIP_ON_REAL_HCA();
-    REQUIRE(open_on_device(&p));
+    opts.timeout = flushes ? 14 : 10;
+    opts.retry_cnt = 1;
+    REQUIRE(conf_pair_open(&p, &opts) && conf_roundtrip(&p));
+    if (flushes) {
+        fake_agent_stall(conf_agent, true);     /* As the peer's agent. */
+    } else {
+        fake_agent_stop(conf_agent);
+    }
     fake_set_wire(FAKE_WIRE_CUT);
-    REQUIRE(post_some(&p) && conf_quiet(p.b, 20));
-    fake_agent_stall(conf_agent, true);
-    fake_break(FAKE_BREAK_PORT);
-    bool waited = conf_quiet(p.a, 900);
-    fake_agent_stall(conf_agent, false);
-    REQUIRE(waited);
+    bool has_waited = post_some(&p);
+    if (flushes) {
+        fake_break(FAKE_BREAK_PORT);
+    }
+    has_waited = has_waited && conf_quiet(p.a, 1000);
+    if (flushes) {
+        fake_agent_stall(conf_agent, false);
+    } else {
+        fake_agent_start(conf_agent);
+    }
+    REQUIRE(has_waited && conf_quiet(p.a, 300));
     REQUIRE(go(&p, FAKE_UNIX) && all_complete(&p));
+    REQUIRE(conf_expect(p.b, 1, WC_SUCCESS));
+    REQUIRE(conf_expect(p.b, 2, WC_SUCCESS));
+    REQUIRE(came_once(&p) && conf_roundtrip(&p));
+}
+
+static void
+test_hca_lost_while_agent_restarts(void)
+{
+    lose_uplink_and_agent(false);
+}
+
+static void
+test_hca_port_down_with_silent_agents(void)
+{
+    lose_uplink_and_agent(true);
 }
 
 /* It went before the QPs could send. */
@@ -538,7 +567,8 @@ const struct conf_case path_hca_cases[] = {
     CASE(test_hca_lost_goes_on, ON_HCA),
     CASE(test_hca_device_gone, ON_HCA),
     CASE(test_hca_port_flushes, ON_HCA),
-    CASE(test_hca_port_down_with_slow_agent, ON_HCA),
+    CASE(test_hca_lost_while_agent_restarts, ON_HCA),
+    CASE(test_hca_port_down_with_silent_agents, ON_HCA),
     CASE(test_hca_device_gone_early, ON_HCA),
     CASE(test_hca_device_gone_with_unread, ON_HCA),
     CASE(test_hca_dumb_device, ON_HCA),
