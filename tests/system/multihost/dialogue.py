@@ -113,7 +113,7 @@ class Dialogue(contextlib.ExitStack):
 
     def wrong_ends(self):
         return dict(switch='dvs1', from_port=self.third.end['port'],
-                    from_gid=(GID, self.third.gid),
+                    from_gid=(GID, self.third.gid), to_gid=GID,
                     to_session=(OTHER_ID, '00' * 16))
 
     def wish(self, **more):

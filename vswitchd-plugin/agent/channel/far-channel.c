@@ -572,6 +572,9 @@ check_ends(const char *host, const struct json *params, struct ends *e)
     if (!e->session || strcmp(e->session->port->bridge, bridge)) {
         return "there is no such session";
     }
+    if (!port_has_gid(e->session->port, e->gid)) {
+        return "the session's port has no such GID";
+    }
     return far_held_check(e->session->port, PORT_QP_RC, host, e->far.port,
                           e->far.gid)
            ? NULL : "the switch has no such path";

@@ -548,25 +548,14 @@ route(struct cm_end *end, const struct port_msg_cm *msg, const char **hostp)
     return 0;
 }
 
-static bool
-has_gid(const struct port *port, const uint8_t gid[16])
-{
-    for (size_t i = 0; i < port->id.n_gids; i++) {
-        if (!memcmp(port->id.gids[i], gid, 16)) {
-            return true;
-        }
-    }
-    return false;
-}
-
 /* Sends 'msg', of 'end', to another endpoint. */
 static void
 send_message(struct cm_end *end, const struct port_msg_cm *msg)
 {
     const struct port *port = end->session->port;
     const char *host;
-    int error = has_gid(port, msg->own_gid) ? route(end, msg, &host)
-                                            : EADDRNOTAVAIL;
+    int error = port_has_gid(port, msg->own_gid) ? route(end, msg, &host)
+                                                 : EADDRNOTAVAIL;
 
     if (error == ECONNREFUSED && memcmp(msg->peer, nobody, sizeof nobody)) {
         error = unless_new(error);
@@ -656,7 +645,8 @@ cm_session_gone(struct session *s)
     LIST_FOR_EACH_SAFE (w, node, &waiting) {
         if (w->end == end) {
             /* The peer must know this end to hear that it is gone. */
-            if (is_first_keep(&w->msg) && has_gid(s->port, w->msg.own_gid)) {
+            if (is_first_keep(&w->msg)
+                && port_has_gid(s->port, w->msg.own_gid)) {
                 route(end, &w->msg, &host);
             }
             stop_waiting(w);
@@ -750,7 +740,7 @@ cm_handle_failed(const char *host, const struct json *params)
         const struct port *port = end->session->port;
 
         if (!memcmp(end->id, msg.own, sizeof end->id)
-            && has_gid(port, msg.own_gid)
+            && port_has_gid(port, msg.own_gid)
             && is_way(host, port, msg.peer_gid)
             && session_takes(end->session, backlog_cause_of(msg.peer_gid),
                              SESSION_MAX_QUEUE)) {

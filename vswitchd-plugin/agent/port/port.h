@@ -19,6 +19,7 @@
  * Configuration: a wrong option keeps its last good value (see
  * agent/config/last-good.h); 'config_error' says what is wrong then. */
 
+#include <string.h>
 #include <sys/types.h>
 
 #include "agent/config/identity.h"
@@ -172,6 +173,17 @@ static inline bool
 port_is_spare(const struct port *port)
 {
     return port_stands_by(port) && !port->mobility.turn.wanted;
+}
+
+static inline bool
+port_has_gid(const struct port *port, const uint8_t gid[16])
+{
+    for (size_t i = 0; i < port->id.n_gids; i++) {
+        if (!memcmp(port->id.gids[i], gid, 16)) {
+            return true;
+        }
+    }
+    return false;
 }
 
 /* Does 'port' claim its GIDs?  One that is down for a reason of its own does
