@@ -209,6 +209,8 @@ libpvrdma_agent_a_SOURCES = \
 	vswitchd-plugin/agent/config/tls-versions.h \
 	vswitchd-plugin/agent/config/vm-user.c \
 	vswitchd-plugin/agent/config/vm-user.h \
+	vswitchd-plugin/agent/connect/binding-machine.c \
+	vswitchd-plugin/agent/connect/binding-machine.h \
 	vswitchd-plugin/agent/connect/connect-msg.c \
 	vswitchd-plugin/agent/connect/connect-private.h \
 	vswitchd-plugin/agent/connect/connect.c \
@@ -232,6 +234,8 @@ libpvrdma_agent_a_SOURCES = \
 	vswitchd-plugin/agent/connect/vm-leave.c \
 	vswitchd-plugin/agent/connect/wish-rest.c \
 	vswitchd-plugin/agent/connect/wish-rest.h \
+	vswitchd-plugin/agent/connect/wish-step.c \
+	vswitchd-plugin/agent/connect/wish-step.h \
 	vswitchd-plugin/agent/connect/wish.c \
 	vswitchd-plugin/agent/connect/wish.h \
 	vswitchd-plugin/agent/far.c \

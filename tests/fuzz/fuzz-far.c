@@ -93,7 +93,7 @@ static const struct method {
     { "unwish", "switch port qpn", false },
     { "answer", "port qpn #answer guest_reason reason ?gone", true },
     { "bind", PAIR " #binding", false },
-    { "bound", PAIR, false },
+    { "bound", PAIR " #binding", false },
     { "await", PAIR, false },
     { "unbind", PAIR " reason", false },
     { "move", PAIR, false },

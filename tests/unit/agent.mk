@@ -36,6 +36,16 @@ tests_unit_test_agent_SOURCES = \
 	tests/unit/agent/test-value.c
 tests_unit_test_agent_LDADD = $(AGENT_UNIT_LIBS)
 
+# Plays two endpoints, and the rest of their agents.
+check_PROGRAMS += tests/unit/test-binding
+TESTS += tests/unit/test-binding
+tests_unit_test_binding_CPPFLAGS = $(AGENT_CPPFLAGS) -I$(srcdir)/tests
+tests_unit_test_binding_SOURCES = \
+	tests/unit/agent/binding-model.c \
+	tests/unit/agent/binding-model.h \
+	tests/unit/agent/test-binding.c
+tests_unit_test_binding_LDADD = $(AGENT_UNIT_LIBS)
+
 # Plays the rest of the agent itself.
 check_PROGRAMS += tests/unit/test-far-stream
 TESTS += tests/unit/test-far-stream

@@ -104,7 +104,7 @@ channel_transport_changed(const struct channel *c)
     const struct wish *w = NULL;
 
     LIST_FOR_EACH (w, channel_node, &c->wishes) {
-        if (!w->from) {
+        if (!w->binding.from) {
             counters_page_set_channel(w->session, w->qpn, c);
         }
     }

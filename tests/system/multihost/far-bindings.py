@@ -73,6 +73,22 @@ def test_claims():
                       qp_type=2)
 
 
+def test_past_wishes():
+    """A binding is for one session of the peer, and one wish of the QP."""
+    with Dialogue(0) as d:
+        d.host.say('wish', **d.wish(binding=5))
+        assert not is_bound(d, d.open(from_session=OTHER_ID)[0])
+        assert is_bound(d, d.open()[0])
+        assert d.host.last['bound']['binding'] == 5
+
+    with Dialogue(9) as d:
+        d.host_says('wish', 'open', d.wish())
+        d.accept()
+        d.effects()
+        d.host_says('bound', 'guest bound',
+                    dict(d.channel, **d.qpns, binding=0), binding=1)
+
+
 def test_unopened():
     with Dialogue(9) as d:
         number = d.connect_locally(d.other)['channel'] + 1

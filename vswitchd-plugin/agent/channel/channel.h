@@ -69,6 +69,7 @@ struct channel {
     bool awaits_wish;           /* Another host got it, though room is scarce,
                                  * for a wish, and none was bound to it yet. */
     uint32_t n_leaving;         /* Bound to another one, and not there yet. */
+    uint32_t n_claims;          /* Wishes that are resuming on it. */
     /* Path tcp: of each lane's last stream. */
     uint32_t generations[PORT_CHANNEL_MAX_LANES];
     bool broken[PORT_CHANNEL_MAX_LANES];        /* Both ends here: it is to be

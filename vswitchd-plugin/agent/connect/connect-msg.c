@@ -10,7 +10,7 @@
 #include <sys/socket.h>
 
 #include "agent/channel/channel.h"
-#include "agent/connect/far-wish.h"
+#include "agent/connect/wish-step.h"
 #include "agent/port/lease.h"
 #include "agent/port/port.h"
 #include "agent/port/session.h"
@@ -36,7 +36,7 @@ same_wish(const struct wish *w, const struct port_msg_connect *msg)
     return (w->peer_qpn == msg->peer_qpn
             && !memcmp(w->peer_gid, msg->peer_gid, 16)
             && w->gid_index == msg->gid_index
-            && w->binding == msg->binding
+            && w->binding.number == msg->binding
             && w->qp_type == msg->qp_type);
 }
 
@@ -59,18 +59,32 @@ check_connect(struct session *s, const struct port_msg_connect *msg)
     return true;
 }
 
-/* The QP of 'w', which is bound, says that it is on 'channel' instead.  If
- * that joins the same two sessions it is to leave it. */
-static void
-note_elsewhere(struct wish *w, uint32_t channel)
+/* May the QP of 'w', which is bound, be on 'c' on its way to its channel? */
+static bool
+may_come_from(const struct wish *w, const struct channel *c)
 {
-    const struct channel *c = channel_lookup(channel);
+    return w->peer && w->peer != w && connect_can_move(c, w->channel->path)
+           && channel_has_session(c, w->peer->session);
+}
 
-    if (c && w->peer && w->peer != w && connect_can_move(c, w->channel->path)
-        && channel_has_session(c, w->session)
-        && channel_has_session(c, w->peer->session)) {
-        wish_set_from(w, channel);
-    }
+static struct binding_event
+describe_request(const struct wish *w, const struct port_msg_connect *msg)
+{
+    const struct channel *c = channel_lookup(msg->channel);
+    bool is_same = same_wish(w, msg);
+    struct binding_event e = {
+        .kind = BINDING_REQUEST,
+        .channel = wish_describe_channel(
+            c, c && channel_has_session(c, w->session)
+               && (!is_same || !w->channel || may_come_from(w, c))),
+        .number = msg->binding,
+        .is_same = is_same,
+        .is_migrating = msg->hdr.flags & PORT_CONNECT_TRAVELS,
+        .is_untouched = msg->hdr.flags & PORT_CONNECT_UNTOUCHED,
+    };
+
+    e.channel.id = msg->channel;
+    return e;
 }
 
 /* A QP of 's' wishes for a peer. */
@@ -85,55 +99,32 @@ connect_handle_connect(struct session *s, const struct port_msg_hdr *hdr,
 
     struct wish *w = connect_lookup(s, msg->qpn);
     w = w ? w : wish_create(s, msg->qpn);
-    if (w->state == WISH_BOUND && same_wish(w, msg)) {
-        if (msg->channel != w->channel->id) {
-            note_elsewhere(w, msg->channel);
-            wish_send_bound(w);
-        } else if (wish_has_moved(w)) {
-            connect_note_left();
-            far_wish_send(w);
-        }
-        return;
-    }
-    w->rest.is_told = false;
-    w->can_rest = msg->hdr.flags & PORT_CONNECT_CAN_REST;
-    w->is_untouched = msg->hdr.flags & PORT_CONNECT_UNTOUCHED;
-    if (w->state == WISH_PENDING && w->travels && w->binding
-        && same_wish(w, msg)) {
-        connect_evaluate(w, true);      /* It may have crossed the hold. */
-        return;
-    }
-    wish_unbind(w, "the peer connects anew");
-    if (w->state != WISH_PENDING || !same_wish(w, msg)) {
+
+    const struct binding_event e = describe_request(w, msg);
+    unsigned int actions = wish_step(w, NULL, &e,
+                                     e.channel.id && !e.channel.is_usable
+                                     ? "no such channel"
+                                     : "the peer connects anew");
+    if (actions & BINDING_RESTART) {
         wish_rest_end(w);
         w->rest.n_rests = 0;
         w->order = ++last_order;
-        w->no_hca = false;
-        w->hca_error = 0;
-        w->has_left_hca = w->lost_hca = false;
         w->made_at = w->since = time_msec();
         w->answer = 0;
     }
+    w->rest.is_told = false;
+    w->can_rest = msg->hdr.flags & PORT_CONNECT_CAN_REST;
     w->peer_qpn = msg->peer_qpn;
     memcpy(w->peer_gid, msg->peer_gid, 16);
     w->gid_index = msg->gid_index;
     w->qp_type = msg->qp_type;
-    w->binding = msg->binding;
     w->is_kernels = msg->hdr.flags & PORT_CONNECT_KERNEL;
-    w->claimed = msg->channel;
-    w->travels = msg->hdr.flags & PORT_CONNECT_TRAVELS && !w->claimed;
-    wish_set_state(w, w->claimed ? WISH_CLAIMED : WISH_PENDING, "%s",
-                   w->reason);
-    if (w->claimed) {
-        const struct channel *c = channel_lookup(w->claimed);
-
+    if (wish_is(w, BINDING_RESUMING)) {
         w->reason[0] = '\0';
-        if (!c || !channel_has_session(c, s)) {
-            connect_drop_claim(w, "no such channel", "no such channel");
-            return;
-        }
     }
-    connect_evaluate(w, true);
+    if (actions & BINDING_EVALUATE) {
+        connect_evaluate(w, true);
+    }
 }
 
 /* A QP of 's' wishes for nothing any more. */
@@ -144,7 +135,7 @@ connect_handle_disconnect(struct session *s,
     struct wish *w = connect_lookup(s, msg->qpn);
 
     if (w && msg->hdr.flags & PORT_DISCONNECT_TRAVELS) {
-        wish_let_travel(w);
+        wish_apply(w, BINDING_MIGRATE, NULL, WISH_MIGRATES);
     }
     if (w) {
         wish_destroy(w, "the peer disconnected");

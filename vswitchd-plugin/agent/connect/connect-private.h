@@ -10,6 +10,7 @@
 #include "agent/connect/connect.h"
 
 bool connect_can_move(const struct channel *, enum port_path);
+enum binding_qp connect_describe_qp(const struct port *, bool alive);
 void connect_note_left(void);
 
 #endif /* agent/connect/connect-private.h */

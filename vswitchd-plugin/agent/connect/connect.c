@@ -17,6 +17,7 @@
 #include "agent/connect/far-move.h"
 #include "agent/connect/far-wish.h"
 #include "agent/connect/native.h"
+#include "agent/connect/wish-step.h"
 #include "agent/peer/peers.h"
 #include "agent/port/counters-page.h"
 #include "agent/port/registry.h"
@@ -48,21 +49,51 @@ connect_lookup(const struct session *s, uint32_t qpn)
     return NULL;
 }
 
+/* Returns what the binding of 'w', which may be NULL, needs to know of 'peer',
+ * a wish of this host. */
+static struct binding_peer
+describe_peer(const struct wish *w, const struct wish *peer)
+{
+    const struct channel *c = wish_get_channel(peer);
+
+    return (struct binding_peer) {
+        .role = BINDING_LOCAL,
+        .state = peer->binding.state,
+        .channel = wish_describe_channel(
+            c, w && c && channel_is_complete(c)
+               && channel_has_session(c, w->session)),
+        .number = peer->binding.number,
+        .is_pair = w && wish_names(w, peer->qpn, peer->gid, peer->qp_type)
+                   && wish_names(peer, w->qpn, w->gid, w->qp_type),
+        .is_elsewhere = w && w->channel && w->channel->far,
+        .is_untouched = peer->binding.past == BINDING_UNTOUCHED,
+    };
+}
+
+static void
+join(struct wish *w, struct wish *peer, const struct channel *c,
+     const char *rule)
+{
+    const struct binding_peer p = describe_peer(w, peer);
+    const struct binding_event e = {
+        .kind = BINDING_JOIN, .channel = wish_describe_channel(c, true),
+    };
+
+    wish_set_far(w, NULL, NULL);
+    w->peer = peer;
+    w->rule = rule;
+    wish_step(w, &p, &e, NULL);
+}
+
 /* Binds 'first' and 'second', which may be the same, to 'c'. */
 static void
-join_both(struct wish *first, struct wish *second, struct channel *c,
+join_both(struct wish *first, struct wish *second, const struct channel *c,
           const char *rule)
 {
-    uint8_t side = c->loop ? 0 : channel_side(c, first->session);
-
-    wish_join(first, second, c, side, rule);
+    join(first, second, c, rule);
     if (second != first) {
-        wish_join(second, first, c, !side, rule);
+        join(second, first, c, rule);
     }
-    history_add("%s qp 0x%x - %s qp 0x%x: %s, channel %"PRIu32" (%s)",
-                first->session->port->name, first->qpn,
-                second->session->port->name, second->qpn,
-                port_path_name(c->path), c->id, rule);
 }
 
 /* Finds or makes the channel of 'path' between 'a' and 'b', in this order, and
@@ -106,10 +137,6 @@ bind_wishes(struct wish *w, struct wish *target,
         return;
     }
     join_both(first, second, c, d->rule);
-    wish_send_bound(first);
-    if (second != first) {
-        wish_send_bound(second);
-    }
 }
 
 /* May a QP pair that is bound to 'c' go to a channel of 'path' as it runs? */
@@ -134,48 +161,20 @@ move_pair(struct wish *w, const struct path_decision *d)
 
     wish_set_no_room(w, problem != NULL);
     if (problem) {
-        wish_set_state(w, WISH_BOUND, "%s, but stays: %s", w->rule, problem);
+        wish_set_reason(w, "%s, but stays: %s", w->rule, problem);
         free(problem);
         return;
     }
-    uint8_t side = channel_side(c, w->session);
-    wish_move(w, c, side, d->rule);
-    wish_move(peer, c, !side, d->rule);
+    w->rule = peer->rule = d->rule;
+    wish_apply(w, BINDING_SWITCH, c, NULL);
+    wish_apply(peer, BINDING_SWITCH, c, NULL);
     history_add("%s qp 0x%x - %s qp 0x%x: from %s to %s, channel %"PRIu32
                 " (%s)", w->session->port->name, w->qpn,
                 peer->session->port->name, peer->qpn, old,
                 port_path_name(c->path), c->id, d->rule);
-    wish_send_bound(w);
-    wish_send_bound(peer);
 }
 
 /* Matching. */
-
-static bool
-is_pair(const struct wish *a, const struct wish *b)
-{
-    return wish_names(a, b->qpn, b->gid, b->qp_type)
-           && wish_names(b, a->qpn, a->gid, a->qp_type);
-}
-
-static bool
-names_each_other(const struct wish *a, const struct wish *b)
-{
-    return is_pair(a, b) && wish_fits_past(a, b->travels, b->is_untouched);
-}
-
-/* Makes 'w' wait if it has missed that 'peer', which is here, travels. */
-static void
-follow_traveller(struct wish *w, const struct wish *peer)
-{
-    const struct channel *c = wish_get_channel(w);
-
-    if (peer->travels && c && !c->hca && !c->native && !w->peer
-        && is_pair(w, peer)) {
-        wish_await_peer(w);
-        wish_set_far(w, NULL, NULL);
-    }
-}
 
 /* Returns the session that has QP number 'qpn' on 'port', and stores in
  * '*alive' whether it claims that the QP can take requests. */
@@ -197,61 +196,43 @@ connect_find_target(const struct port *port, uint32_t qpn, bool *alive)
     return s;
 }
 
-/* A claim that came to nothing: the endpoint's QP has a binding that the
- * switch does not know, or no longer allows. */
-void
-connect_drop_claim(struct wish *w, const char *guest_reason,
-                   const char *reason)
+/* Returns what is known of a QP of 'port' that claims to be 'alive' or not. */
+enum binding_qp
+connect_describe_qp(const struct port *port, bool alive)
 {
-    wish_send_revoke(w, w->claimed, guest_reason);
-    history_add("%s qp 0x%x: resumed binding dropped: %s",
-                w->session->port->name, w->qpn, reason);
-    w->claimed = 0;
-    w->answer = 0;
-    wish_set_state(w, WISH_ORPHAN, "%s", reason);
+    return alive ? BINDING_QP_ALIVE
+           : vm_session_is_awaited(port) || registry_is_resuming()
+           ? BINDING_QP_ABSENT : BINDING_QP_GONE;
 }
 
-/* 'w' and 'target' claim to be bound to two different channels.  Do both join
- * their sessions?  Then they are on their way from the one to the other. */
-static bool
-are_moving(const struct wish *w, const struct wish *target)
-{
-    const struct channel *a = channel_lookup(w->claimed);
-    const struct channel *b = channel_lookup(target->claimed);
-
-    return a && b && channel_is_complete(a) && channel_is_complete(b)
-           && channel_has_session(a, target->session)
-           && channel_has_session(b, w->session);
-}
-
-/* 'w' and 'target' name each other, and at least one claims to be bound
- * since before the agent's restart. */
+/* 'w' claims a channel of an earlier agent, and names 'target'. */
 static void
-match_claims(struct wish *w, struct wish *target,
-             const struct path_decision *d)
+resume_pair(struct wish *w, struct wish *target, const struct path_decision *d)
 {
-    static const char reason[] = "the peer's QP is not bound any more";
+    const struct binding_peer p = describe_peer(w, target);
 
-    if (w->claimed && target->claimed && w->claimed != target->claimed
-        && are_moving(w, target)) {
-        return;                 /* One will say that it has arrived. */
-    }
-    if (w->claimed == target->claimed) {
-        struct channel *c = channel_lookup(w->claimed);
+    if (wish_meet(w, &p, BINDING_MATCH) & BINDING_OPEN) {
+        const struct channel *c = wish_get_channel(w);
 
-        if (c && channel_is_complete(c)) {
-            join_both(w, target, c, d->rule);
-            if (!channel_suits(c, d->path) && connect_can_move(c, d->path)) {
-                move_pair(w, d);
-            }
+        join_both(w, target, c, d->rule);
+        if (!channel_suits(c, d->path) && connect_can_move(c, d->path)) {
+            move_pair(w, d);
         }
-        return;
     }
-    struct wish *loser = w->claimed ? w : target;
-    connect_drop_claim(loser, reason, reason);
-    if (loser == target) {
-        wish_answer_unready(w, true, true);
+}
+
+/* Gives the request of 'w' to 'target', the wish of a 'qp', or NULL. */
+static unsigned int
+ask_target(const struct wish *w, struct wish *target, enum binding_qp qp)
+{
+    const struct binding_event e = { .kind = BINDING_PEER_REQUEST, .qp = qp };
+    struct binding_peer p = describe_peer(target, w);
+
+    if (target && wish_meet(target, &p, BINDING_CHECK)) {
+        wish_set_far(target, NULL, NULL);
+        p = describe_peer(target, w);
     }
+    return wish_step(target, &p, &e, WISH_PEER_UNBOUND);
 }
 
 static void
@@ -259,21 +240,26 @@ match_target(struct wish *w, const struct path_decision *d, bool asked)
 {
     struct port *port = CONTAINER_OF(CONST_CAST(struct path_port *, d->dst),
                                      struct port, path);
-    bool alive;
+    bool alive = false;
     struct session *s = connect_find_target(port, w->peer_qpn, &alive);
     struct wish *target = s ? connect_lookup(s, w->peer_qpn) : NULL;
 
-    if (target) {
-        follow_traveller(w, target);
-        follow_traveller(target, w);
+    if (target && wish_is(w, BINDING_RESUMING)) {
+        const struct binding_peer p = describe_peer(w, target);
+
+        if (!wish_meet(w, &p, BINDING_CHECK)) {
+            resume_pair(w, target, d);
+        }
     }
-    if (target && names_each_other(w, target)
-        && (w->claimed || target->claimed)) {
-        match_claims(w, target, d);
-    } else if (w->claimed) {
-        /* Works without us; its peer is not back yet. */
-    } else if (!alive && !(target && target->travels)
-               && !vm_session_is_awaited(port) && !registry_is_resuming()) {
+    if (!binding_waits(w->binding.state)) {
+        return;
+    }
+
+    unsigned int actions = ask_target(w, target,
+                                      connect_describe_qp(port, alive));
+    if (actions & BINDING_OPEN) {
+        bind_wishes(w, target, d);
+    } else if (actions & BINDING_ANSWER_NO_QP) {
         char *reason = xasprintf("%s has no QP 0x%x that is ready%s",
                                  port->name, w->peer_qpn,
                                  s ? " (it is in RESET or ERR)" : "");
@@ -281,14 +267,9 @@ match_target(struct wish *w, const struct path_decision *d, bool asked)
         wish_answer(w, PORT_ANSWER_NO_TARGET, asked,
                "the peer has no such QP, or it is in RESET or ERR", reason);
         free(reason);
-    } else if (target && target->state == WISH_PENDING
-               && names_each_other(w, target)) {
-        bind_wishes(w, target, d);
+    } else if (actions & BINDING_REVOKE) {
+        wish_answer_unready(w, true, true);
     } else {
-        if (target && target->state == WISH_ORPHAN
-            && names_each_other(w, target)) {
-            wish_call_back(target);
-        }
         /* The messages of one session are read in order. */
         const struct session *other = s != w->session ? s : NULL;
 
@@ -342,39 +323,42 @@ connect_evaluate(struct wish *w, bool asked)
         far_wish_decide(w, &d);
     }
     w->rule = d.rule;
-    if (w->claimed) {
+
+    bool migrates = wish_is(w, BINDING_MIGRATING);
+    struct channel *claimed = wish_get_channel(w);
+    if (claimed) {
         path_decision_keep(&d);
     }
     bool far = path_is_far(d.dst);
     if (!far) {
         wish_set_far(w, NULL, NULL);
     }
-    struct channel *claimed = channel_lookup(w->claimed);
-    if (w->claimed && claimed && claimed->far
+    if (claimed && claimed->far
         && (!cluster_is_complete() || d.answer == PORT_ANSWER_WAITING
             || (d.path == PORT_PATH_NONE && far_channel_awaits(claimed)))) {
         return;                 /* It works without us, and without them. */
     }
-    if (w->claimed && claimed && claimed->native && cluster_is_awaited()) {
+    if (claimed && claimed->native && cluster_is_awaited()) {
         return;                 /* The database has the peer's admission. */
     }
-    w->error = w->no_hca && d.error ? w->hca_error : d.error;
+    w->error = w->binding.adapter == BINDING_ADAPTER_UNFIT && d.error
+               ? w->hca_error : d.error;
     if (d.path == PORT_PATH_ROCE || (d.path == PORT_PATH_HCA && !far)) {
         native_evaluate(w, &d, asked);
-    } else if (far && !w->claimed && d.answer != PORT_ANSWER_REFUSED
-               && (d.answer != PORT_ANSWER_NO_TARGET || w->travels)
+    } else if (far && !claimed && d.answer != PORT_ANSWER_REFUSED
+               && (d.answer != PORT_ANSWER_NO_TARGET || migrates)
                && answer_absent_host(w, d.dst->host->name, asked)) {
         peers_want(d.dst->host->name);  /* It may be back. */
     } else if (far && d.path != PORT_PATH_NONE) {
         far_wish_evaluate(w, &d, asked);
     } else if (d.path != PORT_PATH_NONE) {
         match_target(w, &d, asked);
-    } else if (w->claimed) {
-        connect_drop_claim(w, d.guest_reason, d.reason);
+    } else if (claimed) {
+        wish_forbid(w, d.guest_reason, d.reason);
     } else if (d.native) {
         native_evaluate(w, &d, asked);
     } else {
-        if (d.answer == PORT_ANSWER_NO_TARGET && !w->travels) {
+        if (d.answer == PORT_ANSWER_NO_TARGET && !migrates) {
             wish_note_denial(w, d.reason);
         } else if (far && d.answer == PORT_ANSWER_WAITING) {
             peers_want(d.dst->host->name);      /* Its silence is timed. */
@@ -388,8 +372,18 @@ void
 connect_channel_gone(struct channel *c, const char *reason)
 {
     while (!ovs_list_is_empty(&c->wishes)) {
-        wish_unbind(CONTAINER_OF(ovs_list_front(&c->wishes), struct wish,
-                            channel_node), reason);
+        wish_apply(CONTAINER_OF(ovs_list_front(&c->wishes), struct wish,
+                                channel_node),
+                   BINDING_CHANNEL_GONE, c, reason);
+    }
+    for (int side = 0; side < 2; side++) {
+        struct wish *w = NULL;
+
+        if (c->n_claims && c->ends[side].session) {
+            HMAP_FOR_EACH (w, node, &c->ends[side].session->wishes) {
+                wish_apply(w, BINDING_CHANNEL_GONE, c, reason);
+            }
+        }
     }
     room_made = true;
 }
@@ -439,11 +433,7 @@ recheck_bound(struct wish *w)
                           : "the peer's GID moved to another port");
     const char *guest_reason = (same_gid && d.path == PORT_PATH_NONE
                                 ? d.guest_reason : reason);
-    wish_send_revoke(w, w->channel->id, guest_reason);
-    if (peer && peer != w) {
-        wish_send_revoke(peer, w->channel->id, "the path to the peer is gone");
-    }
-    wish_unbind(w, reason);
+    wish_forbid(w, guest_reason, reason);
 }
 
 /* What is known of 'w' has changed: if it is bound, it may be to be elsewhere,
@@ -451,7 +441,7 @@ recheck_bound(struct wish *w)
 void
 connect_recheck_wish(struct wish *w)
 {
-    if (w->state == WISH_BOUND) {
+    if (wish_is(w, BINDING_BOUND)) {
         recheck_bound(w);
     }
 }
@@ -522,9 +512,9 @@ recheck_wishes(bool only_no_room)
                 if (only_no_room && !w->no_room) {
                     continue;
                 }
-                if (w->state == WISH_BOUND) {
+                if (wish_is(w, BINDING_BOUND)) {
                     recheck_bound(w);
-                } else if (w->state != WISH_ORPHAN) {
+                } else if (binding_is_live(w->binding.state)) {
                     connect_evaluate(w, false);
                 }
             }

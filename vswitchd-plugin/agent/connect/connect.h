@@ -13,21 +13,8 @@
  * none and both QPs are bound to it.  Until then the wish is answered: the
  * target does not name us yet, does not exist, or is refused.
  *
- *                  CONNECT                      both name each other
- *     (none) -----------------> PENDING -------------------------> BOUND
- *        ^  CONNECT, resumed      ^ |                              |  |
- *        |  channel               | | CONNECT        peer is gone, |  |
- *        |     |                  | |                 or revoked   |  |
- *        |     v   both presented | v                              |  |
- *        |  CLAIMED -----> BOUND  ORPHAN <-------------------------+  |
- *        |                                                            |
- *        +------------------ DISCONNECT, session's end ---------------+
- *
- * An ORPHAN matches nothing until its endpoint sends CONNECT again: its QP
- * may hold state of the old connection.  Whether it does only the endpoint
- * knows, and one that waits to receive has no reason to ask: when another QP
- * names it, the endpoint is told (wish_call_back()).  A CLAIMED wish is of a
- * QP that was bound by an earlier agent; it gets no answers, since it works.
+ * binding-machine.h has the states and decides.  This module finds the path
+ * and the peer, and binds pairs on one host.
  *
  * Place: agent/handlers.c brings messages, registry.c asks for a new
  * look when the switch changed, session.c and agent/channel/channel.c say what
@@ -66,7 +53,5 @@ struct session *connect_find_target(const struct port *, uint32_t qpn,
                                     bool *alive);
 void connect_evaluate(struct wish *, bool asked);
 void connect_recheck_wish(struct wish *);
-void connect_drop_claim(struct wish *, const char *guest_reason,
-                        const char *reason);
 
 #endif /* agent/connect/connect.h */

@@ -10,7 +10,7 @@
 
 #include "agent/channel/far-channel-private.h"
 #include "agent/connect/far-binding.h"
-#include "agent/connect/far-wish.h"
+#include "agent/connect/wish-step.h"
 #include "agent/connect/wish.h"
 #include "agent/peer/far-json.h"
 #include "agent/peer/peers.h"
@@ -145,8 +145,7 @@ departure_handle_close(struct channel *c, const struct json *params)
     c->far->peer_travels |= !c->hca && far_get_bool(params, "travels");
     if (c->far->peer_travels) {
         HMAP_FOR_EACH (w, node, &far_own_session(c)->wishes) {
-            if (wish_get_channel(w) == c) {
-                far_wish_await(w);
+            if (wish_apply(w, BINDING_AWAIT, c, NULL) & BINDING_HOLD) {
                 registry_refresh_soon();
             }
         }

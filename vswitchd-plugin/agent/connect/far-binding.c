@@ -11,6 +11,7 @@
 #include "agent/channel/far-channel-private.h"
 #include "agent/channel/far-hca.h"
 #include "agent/connect/connect.h"
+#include "agent/connect/wish-step.h"
 #include "agent/connect/wish.h"
 #include "agent/peer/far-json.h"
 #include "agent/peer/peers.h"
@@ -116,7 +117,7 @@ word_holds(const struct last_word *word)
         return false;
     }
     const struct wish *w = connect_lookup(far_own_session(c), qpn);
-    return !w || w->state == WISH_PENDING || w->state == WISH_ORPHAN;
+    return !w || !binding_has_channel(w->binding.state);
 }
 
 /* The control connection to 'host' is up again: repeats what it was told of
@@ -159,32 +160,33 @@ about(const uint8_t uuid[TICKET_ID_SIZE], uint32_t qpn, uint32_t peer_qpn,
     return json;
 }
 
-/* Tells 'host' something about the binding of our QP 'qpn' to its 'peer_qpn'
- * on 'c'. */
+/* Tells the other host of 'c', if it is to hear, something about the binding
+ * of 'w' to 'c'. */
 void
-far_binding_send(const char *host, const char *method,
-                 const struct channel *c, uint32_t qpn, uint32_t peer_qpn,
-                 const char *reason)
+far_binding_send(const struct wish *w, const char *method,
+                 const struct channel *c, const char *reason)
 {
-    struct json *json = about(c->uuid, qpn, peer_qpn, reason);
+    if (!c->far->host[0]) {
+        return;
+    }
 
+    struct json *json = about(c->uuid, w->qpn, w->peer_qpn, reason);
     if (!strcmp(method, "await")) {
-        far_binding_send_end(host, method, c, json);
+        far_binding_send_end(c->far->host, method, c, json);
     } else {
-        peers_send(host, method, json);
+        peers_send(c->far->host, method, json);
     }
 }
 
-/* Asks 'host' to bind its 'peer_qpn', whose wish has the number 'binding', to
- * our 'qpn' on 'c'. */
+/* Sends "bind" or "bound", for the peer's wish that has 'number'. */
 void
-far_binding_ask(const char *host, const struct channel *c, uint32_t qpn,
-                uint32_t peer_qpn, uint32_t binding)
+far_binding_send_for(const struct wish *w, const char *method,
+                     const struct channel *c, uint32_t number)
 {
-    struct json *json = about(c->uuid, qpn, peer_qpn, "");
+    struct json *json = about(c->uuid, w->qpn, w->peer_qpn, "");
 
-    far_put_number(json, "binding", binding);
-    peers_send(host, "bind", json);
+    far_put_number(json, "binding", number);
+    peers_send(c->far->host, method, json);
 }
 
 /* 'host' says that its QP 'far_qpn' is bound to our 'qpn', which is not, on
@@ -206,8 +208,7 @@ void
 far_binding_send_await(const char *host, const uint8_t uuid[TICKET_ID_SIZE],
                        uint32_t qpn, uint32_t far_qpn)
 {
-    peers_send(host, "await",
-               about(uuid, qpn, far_qpn, "it goes on elsewhere"));
+    peers_send(host, "await", about(uuid, qpn, far_qpn, WISH_MIGRATES));
 }
 
 /* Returns our wish that 'params', a message about a binding to 'c', means, or
@@ -220,7 +221,7 @@ far_binding_find(const struct channel *c, const struct json *params)
 
     return far_channel_is_open(c) && w
            && w->peer_qpn == far_number(params, "qpn")
-           && (w->claimed == c->id
+           && (w->binding.channel == c->id
                || nullable_string_is_equal(w->far_host, c->far->host))
            ? w : NULL;
 }

@@ -17,11 +17,10 @@
 struct channel;
 struct wish;
 
-void far_binding_send(const char *host, const char *method,
-                      const struct channel *, uint32_t qpn,
-                      uint32_t peer_qpn, const char *reason);
-void far_binding_ask(const char *host, const struct channel *, uint32_t qpn,
-                     uint32_t peer_qpn, uint32_t binding);
+void far_binding_send(const struct wish *, const char *method,
+                      const struct channel *, const char *reason);
+void far_binding_send_for(const struct wish *, const char *method,
+                          const struct channel *, uint32_t number);
 void far_binding_refute(const char *host, const uint8_t uuid[TICKET_ID_SIZE],
                         uint32_t qpn, uint32_t far_qpn);
 void far_binding_send_await(const char *host,

@@ -14,6 +14,7 @@
 #include "agent/cluster/cluster.h"
 #include "agent/connect/far-binding.h"
 #include "agent/connect/far-wish.h"
+#include "agent/connect/wish-step.h"
 #include "agent/connect/wish.h"
 #include "agent/peer/peers.h"
 #include "agent/port/registry.h"
@@ -41,14 +42,6 @@ may_return(const struct wish *w)
                       : NULL;
 
     return !p || uplink_proof_may_return(p);
-}
-
-/* 'w', whose peer is on another host, 'leaves' an HCA, or goes to one. */
-static void
-note_move(struct wish *w, bool leaves)
-{
-    w->has_left_hca = leaves;
-    uplink_proof_note_move(w->session->port->bridge, w->far_host, leaves);
 }
 
 /* Returns the path that 'w', which is bound to a channel to another host, is
@@ -102,7 +95,10 @@ use_uplinks(const struct wish *w, const struct path_decision *d)
     if (!c->far || c->path != PORT_PATH_TCP || !far_wish_can_transport(w)) {
         return true;
     }
-    if (d->by_uplinks && (d->path == PORT_PATH_TCP || w->has_left_hca)) {
+    if (d->by_uplinks
+        && (d->path == PORT_PATH_TCP
+            || w->binding.adapter == BINDING_ADAPTER_LEFT
+            || w->binding.adapter == BINDING_ADAPTER_DELAYED)) {
         far_transport_want(c, FAR_TRANSPORT_CARRY);
     }
     return far_transport_want(c, FAR_TRANSPORT_PROBE);
@@ -117,25 +113,28 @@ far_move_pair(struct wish *w, const struct path_decision *d)
     enum port_path path = wanted(w, d);
     bool is_proved = use_uplinks(w, d);
 
-    if (w->lost_hca && w->far_host && !w->has_left_hca) {
-        note_move(w, true);
+    if (w->binding.adapter == BINDING_ADAPTER_LOST && w->far_host) {
+        uplink_proof_note_move(w->session->port->bridge, w->far_host, true);
+        wish_apply(w, BINDING_DELAY_BEGUN, NULL, NULL);
     }
-    if (w->lost_hca && may_return(w) && w->channel->path == PORT_PATH_TCP) {
-        w->lost_hca = false;
+    if (w->binding.adapter == BINDING_ADAPTER_DELAYED && may_return(w)
+        && w->channel->path == PORT_PATH_TCP) {
+        wish_apply(w, BINDING_DELAY_OVER, NULL, NULL);
         registry_refresh_soon();
     }
     if (path == PORT_PATH_NONE
         || !path_is_at(d->dst, w->far_host, w->far_port)) {
         if (!strncmp(w->reason, DELAYED, strlen(DELAYED))) {
-            wish_set_state(w, WISH_BOUND, "%s", w->rule ? w->rule : "");
+            wish_set_reason(w, "%s", w->rule ? w->rule : "");
         }
         return false;
     }
-    if (path == PORT_PATH_HCA && (!may_return(w) || w->from || !is_proved)) {
+    if (path == PORT_PATH_HCA
+        && (!may_return(w) || w->binding.from || !is_proved)) {
         const char *problem = far_transport_get_problem(w->channel);
 
-        wish_set_state(w, WISH_BOUND, DELAYED "%s%s", problem ? "; " : "",
-                       problem ? problem : "");
+        wish_set_reason(w, DELAYED "%s%s", problem ? "; " : "",
+                        problem ? problem : "");
         return true;
     }
     if (path == PORT_PATH_TCP && !w->channel->hca->stale
@@ -148,8 +147,7 @@ far_move_pair(struct wish *w, const struct path_decision *d)
         const struct channel *c = get_channel(w, path);
 
         if (c) {
-            far_binding_send(w->far_host, "move", c, w->qpn, w->peer_qpn,
-                             "");
+            wish_apply(w, BINDING_PROPOSE, c, NULL);
         }
     }
     return true;
@@ -161,7 +159,7 @@ far_move_pair(struct wish *w, const struct path_decision *d)
 bool
 far_move_peer_is_leaving(const struct wish *w)
 {
-    return w->peer_on_hca && w->state == WISH_BOUND && !w->channel->hca
+    return w->binding.peer_is_offloaded && !w->binding.is_offloaded
            && time_msec() < w->since + LEAVE_MS;
 }
 
@@ -253,7 +251,7 @@ far_move_recheck(struct channel *c)
 static bool
 is_between(const struct wish *w, const struct channel *c)
 {
-    return w->state == WISH_BOUND && w->channel->far && w->far_host
+    return w->channel && w->channel->far && w->far_host
            && !strcmp(c->far->host, w->far_host)
            && !memcmp(c->far->session, w->channel->far->session,
                       TICKET_ID_SIZE);
@@ -291,72 +289,77 @@ far_move_channel_open(const struct channel *c)
     }
 }
 
-/* Binds 'w' to 'c' instead of what it is bound to. */
-static void
-go(struct wish *w, struct channel *c)
+/* Records that 'w' goes from its channel to 'c': as policy says, or back,
+ * because an HCA has refused it for 'failure'. */
+void
+far_move_record(struct wish *w, const struct channel *c, const char *failure)
 {
-    const char *old = port_path_name(w->channel->path);
+    const struct port *port = w->session->port;
     struct path_decision d;
 
-    far_wish_decide(w, &d);
-    note_move(w, w->channel->path == PORT_PATH_HCA);
-    wish_move(w, c, channel_side(c, w->session), d.rule);
-    history_add("%s qp 0x%x - %s qp 0x%x of host %s: from %s to %s, channel "
-                "%"PRIu32" (%s)", w->session->port->name, w->qpn,
-                w->far_port, w->peer_qpn, w->far_host, old,
-                port_path_name(c->path), c->id, d.rule);
-    wish_send_bound(w);
-    if (c->path == PORT_PATH_TCP) {
-        far_wish_send(w);       /* See far_move_peer_is_leaving(). */
-        far_move_again(w);      /* There may be another HCA already. */
+    if (failure) {
+        history_add("%s qp 0x%x - %s qp 0x%x of host %s: stays by tcp, "
+                    "channel %"PRIu32": %s", port->name, w->qpn, w->far_port,
+                    w->peer_qpn, w->far_host, c->id, failure);
+    } else {
+        far_wish_decide(w, &d);
+        w->rule = d.rule;
+        history_add("%s qp 0x%x - %s qp 0x%x of host %s: from %s to %s, "
+                    "channel %"PRIu32" (%s)", port->name, w->qpn, w->far_port,
+                    w->peer_qpn, w->far_host, port_path_name(w->channel->path),
+                    port_path_name(c->path), c->id, d.rule);
     }
+    uplink_proof_note_move(port->bridge, w->far_host,
+                           w->channel->path == PORT_PATH_HCA);
 }
 
-/* 'w' cannot go to where it was to go, an HCA, for 'reason'; the other end's
- * agent knows as well.  Returns true if it stays where it is, false if it is
- * nowhere else. */
-bool
-far_move_return(struct wish *w, const char *reason)
+/* Returns the channel that 'w' is still on, if it can stay there; or NULL. */
+const struct channel *
+far_move_get_way_back(const struct wish *w)
 {
-    struct channel *c = w->from ? channel_lookup(w->from) : NULL;
+    const struct channel *c = channel_lookup(w->binding.from);
 
-    if (!c || c->path != PORT_PATH_TCP || !is_between(w, c)) {
-        return false;
-    }
-    note_move(w, true);
-    wish_move(w, c, channel_side(c, w->session), w->rule);
-    wish_set_state(w, WISH_BOUND, "%s", reason);
-    history_add("%s qp 0x%x - %s qp 0x%x of host %s: stays by tcp, channel "
-                "%"PRIu32": %s", w->session->port->name, w->qpn, w->far_port,
-                w->peer_qpn, w->far_host, c->id, reason);
-    wish_send_bound(w);
-    far_move_again(w);          /* In a while. */
-    return true;
+    return c && c->path == PORT_PATH_TCP && is_between(w, c) ? c : NULL;
 }
 
-/* Binds 'w' to 'c', as the other host asks or confirms.  Returns false if it
- * cannot go there; it may have been unbound just now. */
+/* May the path of the far channel 'c' carry 'w', for this host's part? */
 bool
-far_move_follow(struct wish *w, struct channel *c)
+far_move_suits(const struct wish *w, const struct channel *c)
 {
-    if (!is_between(w, c)
-        || (c->path == PORT_PATH_HCA
-            && (wish_why_no_hca(w) || far_wish_check_ipsec(w)
-                || (w->from && w->channel != c)))) {
-        return false;
-    }
-    if (w->channel != c) {
-        go(w, c);
-    }
-    return true;
+    return c->path != PORT_PATH_HCA
+           || (!wish_why_no_hca(w) && !far_wish_check_ipsec(w));
+}
+
+static void
+follow(struct wish *w, const struct channel *c, enum binding_event_kind kind)
+{
+    const struct binding_peer p = {
+        .role = far_channel_drives(c->far->host) ? BINDING_DRIVER
+                                                 : BINDING_FOLLOWER,
+    };
+    const struct binding_event e = {
+        .kind = kind,
+        .channel = wish_describe_channel(
+            c, far_channel_is_open(c) && is_between(w, c)
+               && far_move_suits(w, c)),
+    };
+
+    wish_step(w, &p, &e, NULL);
+}
+
+/* Moves 'w' to 'c', where its peer is, if that is possible. */
+void
+far_move_follow(struct wish *w, const struct channel *c)
+{
+    follow(w, c, BINDING_FOLLOW_PEER);
 }
 
 void
 far_move_handle_move(struct wish *w, struct channel *c,
                      const struct json *params OVS_UNUSED)
 {
-    if (!far_channel_drives(c->far->host) && far_move_follow(w, c)) {
-        far_binding_send(w->far_host, "moved", c, w->qpn, w->peer_qpn, "");
+    if (!far_channel_drives(c->far->host)) {
+        follow(w, c, BINDING_MOVE);
     }
 }
 
@@ -365,6 +368,6 @@ far_move_handle_moved(struct wish *w, struct channel *c,
                       const struct json *params OVS_UNUSED)
 {
     if (far_channel_drives(c->far->host)) {
-        far_move_follow(w, c);
+        follow(w, c, BINDING_MOVE);
     }
 }

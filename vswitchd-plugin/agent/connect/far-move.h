@@ -31,10 +31,13 @@
 
 bool far_move_pair(struct wish *, const struct path_decision *);
 void far_move_again(struct wish *);
-bool far_move_follow(struct wish *, struct channel *);
+void far_move_follow(struct wish *, const struct channel *);
+void far_move_record(struct wish *, const struct channel *,
+                     const char *failure);
+bool far_move_suits(const struct wish *, const struct channel *);
 bool far_move_peer_is_leaving(const struct wish *);
 void far_move_repeat(const struct wish *);
-bool far_move_return(struct wish *, const char *reason);
+const struct channel *far_move_get_way_back(const struct wish *);
 bool far_move_recheck(struct channel *);
 void far_move_channel_open(const struct channel *);
 far_binding_handler far_move_handle_move, far_move_handle_moved;

@@ -17,6 +17,7 @@
 #include "agent/connect/connect.h"
 #include "agent/connect/far-binding.h"
 #include "agent/connect/far-move.h"
+#include "agent/connect/wish-step.h"
 #include "agent/peer/far-json.h"
 #include "agent/peer/far-share.h"
 #include "agent/peer/peers.h"
@@ -24,7 +25,6 @@
 #include "agent/port/registry.h"
 #include "agent/port/session.h"
 #include "agent/port/vm-session.h"
-#include "agent/util/history.h"
 #include "common/escape.h"
 #include "hash.h"
 #include "openvswitch/vlog.h"
@@ -55,12 +55,12 @@ struct far_wish {
     uint32_t peer_qpn;
     uint8_t peer_gid[16];
     uint32_t qp_type;
-    uint32_t binding;           /* As struct wish's. */
+    uint32_t binding;           /* Its number. */
     bool hca;                   /* Can it take an HCA? */
     bool transport;             /* Can its endpoint use one as a transport? */
-    bool travels;               /* As struct wish's. */
+    bool travels;               /* BINDING_MIGRATING. */
     bool claims;                /* It is bound to 'channel' since before. */
-    bool is_untouched;          /* As struct wish's. */
+    bool is_untouched;          /* BINDING_UNTOUCHED. */
     bool is_on_hca;             /* Its QP is, or may still be, offloaded. */
     bool is_quiet;              /* As struct wish's. */
     uint32_t resumption;        /* enum resumption. */
@@ -143,7 +143,8 @@ why_no_offload(const struct wish *w)
 static bool
 may_offload(const struct wish *w)
 {
-    return !w->no_hca && !w->travels && !session_why_no_hca(w->session)
+    return w->binding.adapter != BINDING_ADAPTER_UNFIT
+           && !wish_is(w, BINDING_MIGRATING) && !session_why_no_hca(w->session)
            && !why_no_offload(w);
 }
 
@@ -152,6 +153,7 @@ send_wish_as(struct wish *w, enum resumption resumption)
 {
     const struct channel *c = wish_get_channel(w);
     struct json *json = far_end_encode(w->session, w->gid);
+    bool migrates = wish_is(w, BINDING_MIGRATING);
 
     w->offers_hca = may_offload(w);
     json_object_put_string(json, "switch", w->session->port->bridge);
@@ -159,8 +161,8 @@ send_wish_as(struct wish *w, enum resumption resumption)
     far_put_number(json, "peer_qpn", w->peer_qpn);
     far_put_gid(json, "peer_gid", w->peer_gid);
     far_put_number(json, "qp_type", w->qp_type);
-    far_put_number(json, "binding", w->binding);
-    json_object_put(json, "travels", json_boolean_create(w->travels));
+    far_put_number(json, "binding", w->binding.number);
+    json_object_put(json, "travels", json_boolean_create(migrates));
     json_object_put(json, "hca", json_boolean_create(w->offers_hca));
     json_object_put(json, "transport", json_boolean_create(
         w->session->knows_transport && !session_why_no_hca(w->session)));
@@ -168,9 +170,9 @@ send_wish_as(struct wish *w, enum resumption resumption)
         far_put_bytes(json, "channel", c->uuid, sizeof c->uuid);
         far_put_number(json, "resumption", resumption);
         json_object_put(json, "on_hca",
-                        json_boolean_create(c->hca || w->from));
+                        json_boolean_create(c->hca || w->binding.from));
     }
-    if (w->travels && w->is_untouched) {
+    if (migrates && w->binding.past == BINDING_UNTOUCHED) {
         json_object_put(json, "untouched", json_boolean_create(true));
     }
 
@@ -187,8 +189,16 @@ void
 far_wish_send(struct wish *w)
 {
     if (w->far_host) {
-        send_wish_as(w, w->claimed ? RESUMPTION_CLAIMED : RESUMPTION_NONE);
+        send_wish_as(w, wish_is(w, BINDING_RESUMING) ? RESUMPTION_CLAIMED
+                                                     : RESUMPTION_NONE);
     }
+}
+
+/* The same, for a wish that this agent has just resumed. */
+void
+far_wish_send_resumed(struct wish *w)
+{
+    send_wish_as(w, RESUMPTION_JOINED);
 }
 
 /* Tells the peer's host if 'w' may be offloaded again. */
@@ -198,14 +208,6 @@ far_wish_renew_offer(struct wish *w)
     if (w->far_host && !w->offers_hca && may_offload(w)) {
         far_wish_send(w);
     }
-}
-
-/* Makes 'w', which is bound or claimed, wait for its peer's next session. */
-void
-far_wish_await(struct wish *w)
-{
-    wish_await_peer(w);
-    far_wish_send(w);
 }
 
 /* 'w' is no more, or is not for where it was. */
@@ -219,19 +221,6 @@ far_wish_gone(const struct wish *w)
         json_object_put_string(json, "port", w->session->port->name);
         far_put_number(json, "qpn", w->qpn);
         peers_send(w->far_host, "unwish", json);
-    }
-}
-
-/* 'w', which was bound to a QP of another host, is not any more, or 'travels':
- * then that QP is to wait. */
-void
-far_wish_unbound(const struct wish *w, const char *reason, bool travels)
-{
-    const char *host = w->channel ? far_channel_get_host(w->channel) : NULL;
-
-    if (host && host[0]) {
-        far_binding_send(host, travels ? "await" : "unbind", w->channel,
-                         w->qpn, w->peer_qpn, reason);
     }
 }
 
@@ -269,8 +258,8 @@ far_wish_can_transport(const struct wish *w)
 struct path_obstacles
 far_wish_get_obstacles(const struct wish *w)
 {
-    const struct channel *c = w->state == WISH_BOUND && w->channel->far
-                              ? w->channel : NULL;
+    const struct channel *c = w->channel && w->channel->far ? w->channel
+                                                            : NULL;
     const char *bridge = w->session->port->bridge;
     const struct far_wish *fw = find_peer(w);
     struct path_obstacles qp = { .no_hca = wish_why_no_hca(w),
@@ -313,27 +302,64 @@ static bool
 is_pair(const struct wish *w, const struct far_wish *fw)
 {
     return wish_names(w, fw->qpn, fw->end.gid, fw->qp_type)
-           && fw->peer_qpn == w->qpn && !memcmp(fw->peer_gid, w->gid, 16);
+           && fw->peer_qpn == w->qpn && !memcmp(fw->peer_gid, w->gid, 16)
+           && (!w->channel || w->channel->far);
 }
 
+/* Does the far channel 'c' lead to the session of 'fw'? */
 static bool
-name_each_other(const struct wish *w, const struct far_wish *fw)
+leads_to(const struct channel *c, const struct far_wish *fw)
 {
-    return is_pair(w, fw) && !(w->travels && fw->claims)
-           && (w->state == WISH_BOUND
-               || wish_fits_past(w, fw->travels, fw->is_untouched));
+    return !strcmp(c->far->host, fw->end.host)
+           && !memcmp(c->far->session, fw->end.session, TICKET_ID_SIZE);
 }
 
-/* Returns true if 'fw' shows that the peer of 'w' has left their channel.  For
- * a bound 'w', a wish of the same session may be older than the binding. */
-static bool
-has_left(const struct wish *w, const struct far_wish *fw)
+/* Returns the channel that 'fw' claims, if 'w' could be on it too. */
+static const struct channel *
+get_claimed_channel(const struct wish *w, const struct far_wish *fw)
 {
-    const struct channel *c = wish_get_channel(w);
+    const struct channel *own = wish_get_channel(w);
+    const struct channel *c = far_channel_lookup_uuid(fw->end.host,
+                                                      fw->channel);
 
-    return fw && fw->travels && c && c->far && !c->hca && is_pair(w, fw)
-           && (w->claimed || strcmp(c->far->host, fw->end.host) != 0
-               || memcmp(c->far->session, fw->end.session, TICKET_ID_SIZE));
+    return c && channel_has_session(c, w->session) && leads_to(c, fw)
+           && (!own || (own->far && leads_to(own, fw))) ? c : NULL;
+}
+
+/* Returns what the binding of 'w' needs to know of 'fw'.  Either may be
+ * NULL. */
+static struct binding_peer
+describe_peer(const struct wish *w, const struct far_wish *fw)
+{
+    if (!fw) {
+        return (struct binding_peer) { .state = BINDING_NONE };
+    }
+
+    const struct channel *c = w && fw->claims ? get_claimed_channel(w, fw)
+                                              : NULL;
+    return (struct binding_peer) {
+        .role = far_channel_drives(fw->end.host) ? BINDING_DRIVER
+                                                 : BINDING_FOLLOWER,
+        .state = !fw->claims ? fw->travels ? BINDING_MIGRATING
+                                           : BINDING_PENDING
+                 : fw->resumption == RESUMPTION_CLAIMED ? BINDING_RESUMING
+                 : BINDING_BOUND,
+        .channel = wish_describe_channel(c, c && far_channel_is_open(c)),
+        .number = fw->binding,
+        .is_pair = w && is_pair(w, fw),
+        .is_elsewhere = w && w->channel && w->channel->far
+                        && !leads_to(w->channel, fw),
+        .is_untouched = fw->is_untouched,
+        .is_offloaded = fw->is_on_hca,
+        .wants_adapter = fw->hca || fw->transport,
+        .has_resumed = fw->resumption == RESUMPTION_JOINED,
+    };
+}
+
+struct binding_peer
+far_wish_describe_peer(const struct wish *w)
+{
+    return describe_peer(w, find_peer(w));
 }
 
 /* Makes 'w' wait and returns true, if 'w' is on a channel that its peer is
@@ -342,17 +368,18 @@ bool
 far_wish_follow_peer(struct wish *w, const struct path_decision *d)
 {
     const struct channel *c = wish_get_channel(w);
-    bool follows = c && c->far && c->far->peer_travels;
 
-    if (c && !follows && path_is_far(d->dst)) {
-        follows = has_left(w, far_wish_lookup(
-            d->dst->host->name, w->session->port->bridge, d->dst->name,
-            w->peer_qpn));
+    if (c && c->far && c->far->peer_travels) {
+        return wish_apply(w, BINDING_AWAIT, c, NULL) & BINDING_HOLD;
     }
-    if (follows) {
-        far_wish_await(w);
+    if (!c || !path_is_far(d->dst)) {
+        return false;
     }
-    return follows;
+
+    const struct binding_peer p = describe_peer(w, far_wish_lookup(
+        d->dst->host->name, w->session->port->bridge, d->dst->name,
+        w->peer_qpn));
+    return wish_meet(w, &p, BINDING_CHECK) & BINDING_HOLD;
 }
 
 /* Ends each rest whose pause is over, unless its wish waits in a queue. */
@@ -362,9 +389,9 @@ far_wish_run(void)
     long long int now = time_msec();
 
     for (struct wish *w; (w = wish_rest_get_due(now));) {
-        const struct far_wish *fw = find_peer(w);
-        bool is_matched = fw && name_each_other(w, fw);
-        bool waits = w->state == WISH_PENDING && w->far_host;
+        const struct binding_peer p = far_wish_describe_peer(w);
+        bool is_matched = binding_matches(&w->binding, &p);
+        bool waits = binding_waits(w->binding.state) && w->far_host;
 
         if (waits && (is_matched ? peers_makes_streams(w->far_host)
                                  : peers_is_behind(w->far_host))
@@ -379,17 +406,6 @@ far_wish_run(void)
     }
 }
 
-/* May the other host have bound the peer of 'w', which is pending, already? */
-bool
-far_wish_is_being_bound(const struct wish *w)
-{
-    const struct far_wish *fw = find_peer(w);
-
-    return fw && !fw->claims && name_each_other(w, fw)
-           && w->answer == PORT_ANSWER_WAITING
-           && far_channel_drives(w->far_host);
-}
-
 /* May the peer of 'w', which is bound, be on its way to a new agent?  That
  * agent would drop what it is told about the binding. */
 bool
@@ -398,92 +414,6 @@ far_wish_peer_is_resuming(const struct wish *w)
     return w->far_host && peers_came_up(w->far_host, REGISTRY_RESUME_MS)
            && !far_wish_lookup(w->far_host, w->session->port->bridge,
                                w->far_port, w->peer_qpn);
-}
-
-/* Binds 'w' to 'c' at our end. */
-static void
-join(struct wish *w, const struct far_wish *fw, struct channel *c)
-{
-    bool tell = !w->claimed;
-
-    wish_join(w, NULL, c, channel_side(c, w->session), w->rule);
-    w->peer_binding = fw->binding;
-    history_add("%s qp 0x%x - %s qp 0x%x of host %s: %s, channel %"PRIu32
-                " (%s)", w->session->port->name, w->qpn, w->far_port,
-                w->peer_qpn, w->far_host, port_path_name(c->path), c->id,
-                w->rule ? w->rule : "resumed");
-    if (tell) {
-        wish_send_bound(w);
-    }
-    if (w->lost_hca) {
-        registry_refresh_soon();        /* That begins the delay. */
-    }
-}
-
-/* Binds 'w' to 'c', which it claims.  If the peer is on another channel, the
- * last agent ended while the pair changed its path.  Then 'w' follows the
- * peer; of two claims, that of path tcp counts. */
-static void
-resume(struct wish *w, const struct far_wish *fw, struct channel *c)
-{
-    struct channel *theirs = far_channel_lookup_uuid(fw->end.host,
-                                                     fw->channel);
-
-    if (!theirs || !channel_has_session(theirs, w->session)
-        || strcmp(c->far->host, fw->end.host) != 0) {
-        return;
-    }
-    join(w, fw, c);
-    w->peer_on_hca = fw->is_on_hca;
-    if (theirs != c && far_channel_is_open(theirs)
-        && (c->hca || fw->resumption != RESUMPTION_CLAIMED)) {
-        far_move_follow(w, theirs);
-    }
-    send_wish_as(w, RESUMPTION_JOINED);
-    far_move_repeat(w);
-    far_move_again(w);          /* The uplink may have gone meanwhile. */
-}
-
-/* Both were bound before an agent's restart, or one of them still is. */
-static void
-match_claims(struct wish *w, const struct far_wish *fw)
-{
-    static const char reason[] = "the peer's QP is not bound any more";
-    struct channel *c = wish_get_channel(w);
-    bool both = c && c->far && fw->claims;
-
-    if (both && w->state == WISH_CLAIMED) {
-        resume(w, fw, c);
-    } else if (both) {
-        if (w->peer_on_hca && !fw->is_on_hca) {
-            connect_note_left();
-        }
-        w->peer_on_hca = fw->is_on_hca;
-        if (fw->resumption == RESUMPTION_JOINED) {
-            far_move_repeat(w);
-        }
-        if (!memcmp(c->uuid, fw->channel, sizeof c->uuid)
-            ? fw->hca || fw->transport : fw->resumption != RESUMPTION_NONE) {
-            far_move_again(w);  /* See offer_hca(). */
-        }
-    } else if (w->state == WISH_BOUND && fw->travels) {
-        far_wish_send(w);       /* Brings "await" if the peer is unbound. */
-    } else if (w->state == WISH_CLAIMED && !fw->claims
-               && !far_channel_drives(fw->end.host)) {
-        /* The last agent's "bound" may be lost. */
-        w->claimed = 0;
-        wish_lose_peer(w, reason);
-        wish_call_back(w);
-    } else if (w->state == WISH_CLAIMED && !fw->claims) {
-        connect_drop_claim(w, reason, reason);
-    } else if (w->state == WISH_PENDING && fw->claims
-               && far_channel_drives(fw->end.host)) {
-        c = far_channel_lookup_uuid(fw->end.host, fw->channel);
-        if (c && far_channel_is_open(c)) {
-            /* That it is bound was said, and lost. */
-            far_binding_ask(fw->end.host, c, w->qpn, w->peer_qpn, fw->binding);
-        }
-    }
 }
 
 static void send_answer(const struct far_wish *, enum port_answer,
@@ -509,7 +439,8 @@ awaits_uplinks(struct wish *w, const struct far_wish *fw, struct channel *c,
     if (problem) {
         send_answer(fw, PORT_ANSWER_REFUSED, refusal, problem);
     }
-    return d->pinned || (!w->travels && far_transport_holds_pairs(c));
+    return d->pinned
+           || (wish_is(w, BINDING_PENDING) && far_transport_holds_pairs(c));
 }
 
 /* Lets the QP that has asked spend a retry, if no stream can be made. */
@@ -529,17 +460,11 @@ check_tunnel(struct wish *w, const struct far_wish *fw, bool asked)
     }
 }
 
-/* 'w', pending, and 'fw' name each other. */
+/* The driver's part, for 'w' and 'fw' that wait for each other: gets their
+ * channel, and asks the other host to bind. */
 static void
-match(struct wish *w, const struct far_wish *fw, bool asked)
+open_and_bind(struct wish *w, const struct far_wish *fw, bool asked)
 {
-    if (w->claimed || fw->claims || w->state == WISH_BOUND) {
-        match_claims(w, fw);
-        return;
-    }
-    if (!far_channel_drives(fw->end.host)) {
-        return;                 /* It will open and bind. */
-    }
     struct path_decision d;
     far_wish_decide(w, &d);
     if (d.path != PORT_PATH_TCP && d.path != PORT_PATH_HCA) {
@@ -558,7 +483,7 @@ match(struct wish *w, const struct far_wish *fw, bool asked)
     char *problem = far_channel_get(w->session, w->gid, &fw->end,
                                     by_endpoints ? PORT_PATH_TCP : d.path, &c);
     if (c && !(by_endpoints && awaits_uplinks(w, fw, c, &d, asked))) {
-        far_binding_ask(fw->end.host, c, w->qpn, w->peer_qpn, fw->binding);
+        far_binding_send_for(w, "bind", c, fw->binding);
     } else if (problem) {
         wish_answer(w, PORT_ANSWER_REFUSED, asked,
                     channel_problem_for_guest(problem), problem);
@@ -566,6 +491,17 @@ match(struct wish *w, const struct far_wish *fw, bool asked)
         free(problem);
     } else if (!c) {
         check_tunnel(w, fw, asked);
+    }
+}
+
+/* The switch has a path between 'w', which is not bound, and 'fw'. */
+static void
+match(struct wish *w, const struct far_wish *fw, bool asked)
+{
+    const struct binding_peer p = describe_peer(w, fw);
+
+    if (wish_meet(w, &p, BINDING_MATCH) & BINDING_OPEN) {
+        open_and_bind(w, fw, asked);
     }
 }
 
@@ -577,14 +513,14 @@ far_wish_evaluate(struct wish *w, const struct path_decision *d, bool asked)
     const char *host = d->dst->host->name;
     bool is_new = (!w->far_host || strcmp(w->far_host, host)
                    || strcmp(w->far_port, d->dst->name));
-    bool may_rest = asked && !w->claimed && !w->travels;
+    bool may_rest = asked && wish_is(w, BINDING_PENDING);
 
     wish_set_far(w, host, d->dst->name);
     peers_want(host);
     if (!peers_is_up(host)) {
         char *reason = xasprintf("host %s is not reached yet", host);
 
-        if (!w->claimed) {
+        if (binding_waits(w->binding.state)) {
             wish_answer(w, PORT_ANSWER_WAITING, asked,
                         "the peer's host is not reached yet", reason);
         }
@@ -603,10 +539,10 @@ far_wish_evaluate(struct wish *w, const struct path_decision *d, bool asked)
     }
     struct far_wish *fw = far_wish_lookup(host, w->session->port->bridge,
                                           d->dst->name, w->peer_qpn);
-    if (fw && name_each_other(w, fw)) {
+    if (fw) {
         match(w, fw, asked);
     }
-    if (!w->answer && w->state == WISH_PENDING) {
+    if (!w->answer && binding_waits(w->binding.state)) {
         char *reason = xasprintf("host %s is asked for it", host);
 
         wish_answer(w, PORT_ANSWER_WAITING, asked, "the peer is asked",
@@ -634,12 +570,12 @@ far_wish_wants(const struct session *s, const struct far_end *far,
             || strcmp(w->far_port, far->port)) {
             continue;
         }
-        if (w->state == WISH_BOUND && w->channel->far
+        if (w->channel && w->channel->far
             && !memcmp(w->channel->far->session, far->session,
                        TICKET_ID_SIZE)) {
             return true;        /* It is to change its path. */
         }
-        n += w->state == WISH_PENDING;
+        n += binding_waits(w->binding.state);
     }
     LIST_FOR_EACH (end, node, &s->ends) {
         const struct channel *c = end->channel;
@@ -664,15 +600,13 @@ far_wish_channel_open(const struct channel *c)
         return;
     }
     HMAP_FOR_EACH (w, node, &s->wishes) {
-        if (w->state != WISH_PENDING || !w->far_host
+        if (!binding_waits(w->binding.state) || !w->far_host
             || strcmp(w->far_host, host)) {
             continue;
         }
         struct far_wish *fw = far_wish_lookup(host, s->port->bridge,
                                               w->far_port, w->peer_qpn);
-        if (fw && name_each_other(w, fw)
-            && !memcmp(fw->end.session, far_channel_get_session(c),
-                       TICKET_ID_SIZE)) {
+        if (fw && leads_to(c, fw)) {
             match(w, fw, false);
         }
     }
@@ -750,95 +684,77 @@ send_unready(const struct far_wish *fw, bool is_patient)
     peers_send(fw->end.host, "answer", json);
 }
 
-/* Returns true if 'fw' is bound to a QP of 'port' that has left the channel to
- * go on elsewhere. */
-static bool
-claims_traveller(const struct far_wish *fw, const struct port *port)
+/* Answers 'fw', for which the switch has decided 'd', not a path to 'port'. */
+static void
+send_refusal(const struct far_wish *fw, const struct port *port,
+             const struct path_decision *d)
 {
-    bool alive = false;
+    /* News of a move may be on its way. */
+    bool waits = d->answer == PORT_ANSWER_WAITING || port_stands_by(port)
+                 || (d->dst && logical_port_follows_vm(
+                         logical_port_lookup(fw->bridge, fw->end.port))
+                     && !path_is_at(d->dst, fw->end.host, fw->end.port));
 
-    if (!fw->claims || fw->is_on_hca) {
-        return false;
+    if (!waits) {
+        denials_explain(&(struct denial) {
+            .port = port,
+            .kind = fw->qp_type == PORT_QP_UC ? "UC" : "RC",
+            .peer_gid = fw->end.gid,
+            .from_host = fw->end.host,
+            .attempt = hash_bytes(fw->end.session, TICKET_ID_SIZE, fw->qpn),
+        }, fw->qp_type, "the hosts do not agree on the path: compare "
+           "pvrdma/trace on both");
     }
-
-    const struct session *s = connect_find_target(port, fw->peer_qpn, &alive);
-    const struct wish *w = s ? connect_lookup(s, fw->peer_qpn) : NULL;
-    return w ? w->travels && is_pair(w, fw)
-           : s ? vm_session_leaves(s) : port->path.moving;
+    send_answer(fw, waits ? PORT_ANSWER_WAITING
+                    : d->answer ? d->answer : PORT_ANSWER_REFUSED,
+                d->guest_reason[0] ? d->guest_reason
+                : "the peer's switch has no such path",
+                d->path == PORT_PATH_NONE ? d->reason
+                : "the hosts do not agree on the path");
 }
 
-/* Looks for the target of 'fw', which has just come. */
+/* Gives 'fw', which has just come, to its target on 'port'. */
 static void
-evaluate_far(const struct far_wish *fw)
+ask_target(const struct far_wish *fw, const struct port *port)
 {
-    const struct port *port = far_held_find_port(fw->bridge, fw->end.port,
-                                                 fw->peer_gid);
-    struct path_decision d;
-    bool alive;
-
-    if (!port) {
-        send_answer(fw, registry_is_resuming() ? PORT_ANSWER_WAITING
-                                               : PORT_ANSWER_NO_TARGET,
-                    "no port has this GID", "the port is not on that host");
-        return;
-    }
-    if (claims_traveller(fw, port)) {
-        far_binding_send_await(fw->end.host, fw->channel, fw->peer_qpn,
-                               fw->qpn);
-        return;
-    }
-    path_decide(registry_get_view(), &port->path, fw->end.gid, fw->qp_type,
-                &d);
-    if ((d.path != PORT_PATH_TCP && d.path != PORT_PATH_HCA)
-        || !path_is_at(d.dst, fw->end.host, fw->end.port)) {
-        if (port_stands_by(port)
-            || (d.dst && logical_port_follows_vm(
-                    logical_port_lookup(fw->bridge, fw->end.port))
-                && !path_is_at(d.dst, fw->end.host, fw->end.port))) {
-            d.answer = PORT_ANSWER_WAITING;     /* For news of a move. */
-        }
-        if (d.answer != PORT_ANSWER_WAITING) {
-            denials_explain(&(struct denial) {
-                .port = port,
-                .kind = fw->qp_type == PORT_QP_UC ? "UC" : "RC",
-                .peer_gid = fw->end.gid,
-                .from_host = fw->end.host,
-                .attempt = hash_bytes(fw->end.session, TICKET_ID_SIZE,
-                                      fw->qpn),
-            }, fw->qp_type, "the hosts do not agree on the path: compare "
-               "pvrdma/trace on both");
-        }
-        send_answer(fw, d.answer ? d.answer : PORT_ANSWER_REFUSED,
-                    d.guest_reason[0] ? d.guest_reason
-                    : "the peer's switch has no such path",
-                    d.path == PORT_PATH_NONE ? d.reason
-                    : "the hosts do not agree on the path");
-        return;
-    }
+    bool alive = false;
     const struct session *s = connect_find_target(port, fw->peer_qpn, &alive);
     struct wish *w = s ? connect_lookup(s, fw->peer_qpn) : NULL;
-    if (w && far_wish_follow_peer(w, &d)) {
-        connect_evaluate(w, false);
-        return;
+    struct path_decision d;
+
+    path_decide(registry_get_view(), &port->path, fw->end.gid, fw->qp_type,
+                &d);
+
+    const struct binding_peer p = describe_peer(w, fw);
+    const struct binding_event e = {
+        .kind = BINDING_PEER_REQUEST,
+        .qp = connect_describe_qp(port, alive),
+        .has_departed = s ? vm_session_leaves(s) : port->path.moving,
+        .is_forbidden = (d.path != PORT_PATH_TCP && d.path != PORT_PATH_HCA)
+                        || !path_is_at(d.dst, fw->end.host, fw->end.port),
+    };
+    if (w && !w->far_host && !e.is_forbidden
+        && binding_is_live(w->binding.state)
+        && binding_matches(&w->binding, &p)) {
+        wish_set_far(w, fw->end.host, fw->end.port);
     }
-    /* One that lost its peer has to connect again, too. */
-    if (w && w->state != WISH_ORPHAN && name_each_other(w, fw)) {
-        if (!w->far_host) {
-            wish_set_far(w, fw->end.host, fw->end.port);
-        }
-        match(w, fw, false);
-    } else if (!alive && !fw->claims && !vm_session_is_awaited(port)
-               && !registry_is_resuming()) {
+
+    unsigned int actions = wish_step(w, &p, &e, WISH_PEER_UNBOUND);
+    if (w && actions & BINDING_EVALUATE) {
+        connect_evaluate(w, false);
+    } else if (w && actions & BINDING_OPEN) {
+        open_and_bind(w, fw, false);
+    } else if (actions & BINDING_ANSWER_FORBIDDEN) {
+        send_refusal(fw, port, &d);
+    } else if (actions & BINDING_ANSWER_NO_QP) {
         send_no_qp(fw, port);
-    } else if (!fw->claims) {
-        if (w && w->state == WISH_ORPHAN && name_each_other(w, fw)) {
-            wish_call_back(w);
-        }
-        if (!fw->is_quiet) {
-            send_unready(fw, wish_target_is_awaited(port, s, w));
-        }
-    } else if (w ? !name_each_other(w, fw) : !alive) {
+    } else if (actions & BINDING_ANSWER_UNREADY && !fw->is_quiet) {
+        send_unready(fw, wish_target_is_awaited(port, s, w));
+    } else if (actions & BINDING_ANSWER_UNBIND) {
         far_binding_refute(fw->end.host, fw->channel, fw->peer_qpn, fw->qpn);
+    } else if (actions & BINDING_ANSWER_AWAIT) {
+        far_binding_send_await(fw->end.host, fw->channel, fw->peer_qpn,
+                               fw->qpn);
     }
 }
 
@@ -858,7 +774,16 @@ far_wish_handle_wish(const char *host, const struct json *params)
     fw->bridge = xstrdup(new.bridge);
     hmap_insert(&far_wishes, &fw->node,
                 far_wish_hash(fw->bridge, fw->end.port, fw->qpn));
-    evaluate_far(fw);
+
+    const struct port *port = far_held_find_port(fw->bridge, fw->end.port,
+                                                 fw->peer_gid);
+    if (port) {
+        ask_target(fw, port);
+    } else {
+        send_answer(fw, registry_is_resuming() ? PORT_ANSWER_WAITING
+                                               : PORT_ANSWER_NO_TARGET,
+                    "no port has this GID", "the port is not on that host");
+    }
 }
 
 void
@@ -885,7 +810,7 @@ far_wish_handle_answer(const char *host, const struct json *params)
     }
     const struct session *s = connect_find_target(port, qpn, &alive);
     struct wish *w = s ? connect_lookup(s, qpn) : NULL;
-    if (w && w->state == WISH_PENDING && w->far_host
+    if (w && binding_waits(w->binding.state) && w->far_host
         && !strcmp(w->far_host, host)) {
         if (far_get_bool(params, "gone")) {
             wish_note_peer_gone(w, far_get_bool(params, "vm"));
@@ -898,88 +823,47 @@ far_wish_handle_answer(const char *host, const struct json *params)
     }
 }
 
-/* Binds 'w' to 'c', as the other host asks or confirms.  Returns false if 'w'
- * cannot be bound there. */
-static bool
-accept_binding(struct wish *w, struct channel *c)
+/* Gives "bind" or "bound" to 'w'. */
+static void
+take_binding(struct wish *w, const struct channel *c,
+             const struct json *params, enum binding_event_kind kind)
 {
     const struct far_wish *fw = find_peer(w);
-    bool ok = fw && name_each_other(w, fw)
-              && (c->path != PORT_PATH_HCA
-                  || (!wish_why_no_hca(w) && !far_wish_check_ipsec(w)))
-              && (w->state == WISH_PENDING || w->channel == c);
+    const struct binding_peer p = describe_peer(w, fw);
+    uint32_t number = w->binding.number;
 
-    if (ok && w->state == WISH_PENDING) {
-        join(w, fw, c);
-    } else if (ok && w->peer_binding != fw->binding) {
-        /* The peer reconnected while its last wish was being bound. */
-        w->peer_binding = fw->binding;
-        wish_send_bound(w);
-    }
-    return ok;
-}
+    far_get_number(params, "binding", CHAN_MAX_BINDING, &number);
 
-/* A pair that 'travelled' is bound by tcp, where it can repeat requests.  If
- * 'w' is that now, tells the other host that it may move on. */
-static void
-offer_hca(struct wish *w, bool travelled)
-{
-    if (travelled && !wish_why_no_hca(w)) {
-        far_wish_send(w);
-    }
+    const struct binding_event e = {
+        .kind = kind,
+        .channel = wish_describe_channel(
+            c, fw && leads_to(c, fw) && far_move_suits(w, c)),
+        .number = number,
+    };
+    wish_step(w, &p, &e, NULL);
 }
 
 void
 far_wish_handle_bind(struct wish *w, struct channel *c,
                      const struct json *params)
 {
-    bool travelled = w->travels;
-    uint32_t binding = 0;
-
-    /* The driver asks again when it has the present wish. */
-    if (far_get_number(params, "binding", CHAN_MAX_BINDING, &binding)
-        && binding != w->binding) {
-        return;
-    }
-    far_binding_send(c->far->host, accept_binding(w, c) ? "bound" : "unbind",
-                     c, w->qpn, w->peer_qpn,
-                     "the peer does not want it any more");
-    offer_hca(w, travelled);
+    take_binding(w, c, params, BINDING_BIND);
 }
 
 void
 far_wish_handle_bound(struct wish *w, struct channel *c,
-                      const struct json *params OVS_UNUSED)
+                      const struct json *params)
 {
-    bool travelled = w->travels;
-
-    if (accept_binding(w, c) && far_wish_can_transport(w)) {
-        far_move_again(w);      /* A probe may have passed meanwhile. */
-    }
-    offer_hca(w, travelled);
-}
-
-/* Returns whether 'w' is bound to 'c', or was before our restart; in that case
- * it gives up its claim. */
-static bool
-release(struct wish *w, const struct channel *c)
-{
-    if (w->state == WISH_CLAIMED && w->claimed == c->id) {
-        w->claimed = 0;
-        return true;
-    }
-    return w->channel == c;
+    take_binding(w, c, params, BINDING_BIND_REPLY);
 }
 
 void
 far_wish_handle_await(struct wish *w, struct channel *c,
                       const struct json *params OVS_UNUSED)
 {
-    if (release(w, c)) {
-        far_wish_await(w);
-        if (c->far->gone_at || c->resumed) {
-            registry_refresh_soon();    /* The peer may have arrived. */
-        }
+    if (wish_apply(w, BINDING_AWAIT, c, NULL) & BINDING_HOLD
+        && (c->far->gone_at || c->resumed)) {
+        registry_refresh_soon();        /* The peer may have arrived. */
     }
 }
 
@@ -989,10 +873,8 @@ far_wish_handle_unbind(struct wish *w, struct channel *c,
 {
     const char *reason = far_get_string(params, "reason");
 
-    if (release(w, c)) {
-        /* Nothing is said in return: it could meet the peer's next binding. */
-        wish_lose_peer(w, reason ? reason : "the peer disconnected");
-    }
+    wish_apply(w, BINDING_UNBIND, c,
+               reason ? reason : "the peer disconnected");
 }
 
 /* The control connection to 'host' is up: it is told of all that is its. */
@@ -1008,13 +890,12 @@ far_wish_host_up(const char *host)
             struct wish *w;
 
             HMAP_FOR_EACH (w, node, &s->wishes) {
-                if (w->far_host && !strcmp(w->far_host, host)
-                    && w->state != WISH_ORPHAN) {
-                    if (w->state == WISH_PENDING && !w->travels) {
+                if (w->far_host && !strcmp(w->far_host, host)) {
+                    if (wish_is(w, BINDING_PENDING)) {
                         wish_rest_begin(w);
                         wish_tell_rest(w);
                     }
-                    far_wish_send(w);
+                    wish_apply(w, BINDING_HOST_UP, NULL, NULL);
                 }
             }
         }

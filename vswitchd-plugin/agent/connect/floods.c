@@ -7,10 +7,11 @@
 
 #include "agent/channel/channel.h"
 #include "agent/connect/connect.h"
+#include "agent/connect/wish-step.h"
 #include "agent/connect/wish.h"
 #include "agent/port/session.h"
 
-/* An orphan hears nothing of its peer until its own endpoint asks again. */
+/* 'w' then hears nothing of its peer until its own endpoint asks again. */
 static void
 refuse(struct wish *w)
 {
@@ -18,11 +19,11 @@ refuse(struct wish *w)
                 CHANNEL_FLOODED);
     wish_set_no_room(w, false);
     wish_set_far(w, NULL, NULL);
-    wish_set_state(w, WISH_ORPHAN, CHANNEL_FLOODED);
+    wish_apply(w, BINDING_ABANDON, NULL, CHANNEL_FLOODED);
 }
 
 /* The notice of an end may overdraw an account again.  Its subject is then
- * gone or an orphan, so the loop ends. */
+ * gone or closed, so the loop ends. */
 void
 floods_run(void)
 {
@@ -34,7 +35,7 @@ floods_run(void)
 
         if (c) {
             channel_revoke(c, CHANNEL_FLOODED, CHANNEL_FLOODED, false);
-        } else if (w && w->state == WISH_PENDING) {
+        } else if (w && binding_waits(w->binding.state)) {
             refuse(w);
         }
     }

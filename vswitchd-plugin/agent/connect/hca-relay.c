@@ -13,6 +13,7 @@
 #include "agent/connect/connect.h"
 #include "agent/connect/far-move.h"
 #include "agent/connect/native.h"
+#include "agent/connect/wish-step.h"
 #include "agent/peer/peers.h"
 #include "agent/port/session.h"
 #include "openvswitch/vlog.h"
@@ -28,10 +29,10 @@ static void
 shun_hca(struct wish *w, int error)
 {
     if (error == ESHUTDOWN) {
-        w->lost_hca = true;
+        wish_apply(w, BINDING_LOST, NULL, NULL);
     } else {
-        w->no_hca = true;
         w->hca_error = error;
+        wish_apply(w, BINDING_UNFIT, NULL, NULL);
     }
 }
 
@@ -40,15 +41,11 @@ shun_hca(struct wish *w, int error)
 static void
 leave_hca(struct wish *w, int error)
 {
-    static const char reason[] = "the HCA could not carry it";
-
-    if (far_move_return(w, reason)) {
-        return;                 /* It was on its way there. */
+    if (wish_apply(w, BINDING_FAILED, far_move_get_way_back(w),
+                   "the HCA could not carry it") & BINDING_EVALUATE) {
+        shun_hca(w, error);
+        connect_evaluate(w, true);
     }
-    shun_hca(w, error);
-    wish_unbind(w, reason);
-    wish_set_state(w, WISH_PENDING, "%s", reason);
-    connect_evaluate(w, true);
 }
 
 /* The HCA can carry 'w', which is bound to 'c', but not, for 'error', what it
@@ -77,8 +74,8 @@ static bool
 may_tell(const struct wish *w, const struct channel *c, uint32_t peer_qpn,
          uint32_t state)
 {
-    return (w && w->state == WISH_BOUND && w->peer_qpn == peer_qpn
-            && (w->channel == c || w->from == c->id
+    return (w && wish_is(w, BINDING_BOUND) && w->peer_qpn == peer_qpn
+            && (w->channel == c || w->binding.from == c->id
                 || (state >= PORT_HCA_QP_LEAVING && !w->peer)));
 }
 
@@ -90,7 +87,7 @@ note_left(struct wish *w, const struct channel *c, uint32_t state,
     if (state == PORT_HCA_QP_LEFT && w->channel == c
         && (!goal || goal == c->id)) {
         uplink_proof_doubt(w->session->port->bridge, c->far->host);
-        w->lost_hca = true;
+        wish_apply(w, BINDING_LOST, NULL, NULL);
         far_move_again(w);
     }
 }

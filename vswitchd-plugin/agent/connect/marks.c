@@ -175,7 +175,8 @@ marks_session_gone(struct session *s)
     /* A QP may be on a channel that it is leaving, or on one that it had
      * before the agent restarted. */
     HMAP_FOR_EACH (w, node, &s->wishes) {
-        batch_add(&batch, w, w->from ? w->from : w->claimed);
+        batch_add(&batch, w, w->channel ? w->binding.from
+                                        : w->binding.channel);
     }
     batch_flush(&batch);
 }

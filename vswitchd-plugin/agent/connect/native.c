@@ -14,9 +14,9 @@
 #include "agent/channel/native-channel.h"
 #include "agent/channel/roce-channel.h"
 #include "agent/connect/connect-private.h"
+#include "agent/connect/wish-step.h"
 #include "agent/connect/wish.h"
 #include "agent/port/session.h"
-#include "agent/util/history.h"
 #include "openvswitch/vlog.h"
 #include "util.h"
 
@@ -45,20 +45,13 @@ static void
 bind_wish(struct wish *w, struct channel *c, uint8_t gid_index,
           const char *rule)
 {
-    bool claimed = w->claimed != 0;
-
-    wish_join(w, NULL, c, 0, rule);
+    w->rule = rule;
     w->hca_gid_index = gid_index;
     if (c->hca) {
         w->hca_qpn = w->qpn;
         w->peer_hca_qpn = w->peer_qpn;
     }
-    history_add("%s qp 0x%x - native endpoint qp 0x%x: %s, channel %"PRIu32
-                " (%s)", w->session->port->name, w->qpn, w->peer_qpn,
-                port_path_name(c->path), c->id, rule);
-    if (!claimed) {
-        wish_send_bound(w);
-    }
+    wish_apply(w, BINDING_JOIN, c, NULL);
 }
 
 static void
@@ -68,8 +61,8 @@ evaluate_roce(struct wish *w, const struct path_decision *d, bool asked)
     static const char other[] = "another path is in force";
     struct channel *c = roce_channel_find(w->session);
 
-    if (w->claimed && (!c || c->id != w->claimed)) {
-        connect_drop_claim(w, other, other);
+    if (wish_is(w, BINDING_RESUMING) && wish_get_channel(w) != c) {
+        wish_forbid(w, other, other);
     } else if (c) {
         bind_wish(w, c, 0, d->rule);
     } else if (roce_port_trusts(w->session)) {
@@ -91,7 +84,7 @@ native_evaluate(struct wish *w, const struct path_decision *d, bool asked)
         evaluate_roce(w, d, asked);
         return;
     }
-    struct channel *c = w->claimed ? channel_lookup(w->claimed)
+    struct channel *c = wish_is(w, BINDING_RESUMING) ? wish_get_channel(w)
                         : native_find(w->session);
 
     if (!d->native) {
@@ -136,9 +129,9 @@ native_handle_qp(struct wish *w, const struct port_msg_hca_qp *msg)
                                     "had the uplink")
                         : xasprintf("the device says: %s",
                                     ovs_strerror(msg->error)));
-        wish_unbind(w, reason);
-        w->no_hca = true;
         w->hca_error = msg->error;
+        wish_apply(w, BINDING_FAILED, NULL, reason);
+        wish_apply(w, BINDING_UNFIT, NULL, NULL);
         refuse(w, msg->error, true, NATIVE_UNREACHABLE, reason);
         free(reason);
     }

@@ -23,6 +23,7 @@
 #include "agent/connect/connect-private.h"
 #include "agent/connect/far-move.h"
 #include "agent/connect/far-wish.h"
+#include "agent/connect/wish-step.h"
 #include "agent/path/path.h"
 #include "agent/peer/peer-listener.h"
 #include "agent/peer/peers.h"
@@ -57,11 +58,15 @@ VLOG_DEFINE_THIS_MODULE(pvrdma_vm_leave);
  * that the VM leaves. */
 #define READ_MS 250
 
-/* Only an HCA knows what it has executed. */
 static bool
-may_be_on_hca(const struct wish *w)
+may_migrate(const struct wish *w)
 {
-    return w->channel->path == PORT_PATH_HCA || w->from;
+    /* No "bind" is under way for a wish that has been refused. */
+    const struct binding_peer p = w->answer == PORT_ANSWER_WAITING
+                                  ? far_wish_describe_peer(w)
+                                  : (struct binding_peer) { .is_pair = false };
+
+    return binding_may_migrate(&w->binding, &p);
 }
 
 static bool
@@ -102,7 +107,8 @@ may_have_left_alone(const struct wish *w)
 {
     const struct channel_end *end = NULL;
 
-    if (w->travels && !w->far_host && registry_is_resuming()) {
+    if (wish_is(w, BINDING_MIGRATING) && !w->far_host
+        && registry_is_resuming()) {
         LIST_FOR_EACH (end, node, &w->session->ends) {
             const struct channel *c = end->channel;
 
@@ -133,10 +139,9 @@ check_wish(const struct wish *w, struct ds *detail)
                       dead_hosts_scale(HEARTBEAT_DEAD_MS) / 1000);
         return PORT_VM_PEER_AWAY;
     }
-    if (w->state != WISH_BOUND) {
-        return w->state == WISH_CLAIMED || may_have_left_alone(w)
-               || (w->state == WISH_PENDING && far_wish_is_being_bound(w))
-               ? PORT_VM_QP_BUSY : PORT_VM_AGREED;
+    if (!wish_is(w, BINDING_BOUND)) {
+        return !may_migrate(w) || may_have_left_alone(w) ? PORT_VM_QP_BUSY
+                                                         : PORT_VM_AGREED;
     }
     if (far_wish_peer_is_resuming(w)) {
         put_peer(w, detail);
@@ -151,8 +156,8 @@ check_wish(const struct wish *w, struct ds *detail)
         ds_put_format(detail, ": %s", d.reason);
         return PORT_VM_PEER_AWAY;
     }
-    return may_be_on_hca(w) || far_move_peer_is_leaving(w) ? PORT_VM_QP_BUSY
-                                                           : PORT_VM_AGREED;
+    return !may_migrate(w) || far_move_peer_is_leaving(w) ? PORT_VM_QP_BUSY
+                                                          : PORT_VM_AGREED;
 }
 
 static enum port_vm_answer
@@ -187,16 +192,9 @@ static void
 fail_channel(struct session *s, struct channel *c)
 {
     char *reason = xasprintf("host %s is dead", far_channel_get_host(c));
-    struct wish *w = NULL;
 
     VLOG_INFO("%s: the VM's QPs to port %s fail: %s", s->port->name,
               far_channel_get_port(c), reason);
-    HMAP_FOR_EACH (w, node, &s->wishes) {
-        if (w->state == WISH_CLAIMED && w->claimed == c->id) {
-            w->claimed = 0;
-            wish_set_state(w, WISH_ORPHAN, "%s", reason);
-        }
-    }
     channel_revoke(c, "the peer's host is dead", reason, false);
     free(reason);
 }
@@ -230,13 +228,13 @@ end_wishes(struct session *s)
     struct wish *w = NULL;
 
     HMAP_FOR_EACH_SAFE (w, node, &s->wishes) {
-        if (w->state == WISH_BOUND && !may_be_on_hca(w)) {
+        if (wish_is(w, BINDING_BOUND) && may_migrate(w)) {
             if (n_bindings++ >= BATCH) {
                 continue;
             }
             s->vm->held_at = time_msec();
             wish_send_hold(w);
-            wish_let_travel(w);
+            wish_apply(w, BINDING_MIGRATE, NULL, WISH_MIGRATES);
         }
         wish_destroy(w, "the peer disconnected");
     }

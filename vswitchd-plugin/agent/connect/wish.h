@@ -7,12 +7,12 @@
 /* One QP's wish for a peer, and what it got.
  * ==========================================
  *
- * The states, and what moves a wish from one to the other, are in
- * connect.h.  Here are the steps themselves: answering the endpoint,
- * joining a channel, leaving it.
+ * A wish is the request of binding-machine.h with all that the agent keeps for
+ * it: whom it names, where that QP is, and the last answer.  wish-step.h
+ * changes its binding.
  *
- * A bound wish's other end is either a wish of this host ('peer') or a QP of
- * another one ('far'): then the channel says which host's.
+ * A bound wish's other end is a wish of this host ('peer'), a native endpoint,
+ * or a QP of another host: then the channel says which host's.
  *
  * Place: connect.c for ports of one host, agent/connect/far-wish.c for others.
  *
@@ -24,6 +24,7 @@
 #include <stdint.h>
 #include <string.h>
 
+#include "agent/connect/binding-machine.h"
 #include "agent/connect/wish-rest.h"
 #include "openvswitch/compiler.h"
 #include "openvswitch/hmap.h"
@@ -37,13 +38,6 @@ struct session;
 /* How long a QP is waited for that goes on in another session. */
 #define WISH_TRAVEL_MS 60000
 
-enum wish_state {
-    WISH_PENDING,
-    WISH_BOUND,
-    WISH_ORPHAN,
-    WISH_CLAIMED,
-};
-
 struct wish {
     struct hmap_node node;      /* In session's 'wishes', by 'qpn'. */
     struct session *session;    /* Immutable. */
@@ -56,13 +50,8 @@ struct wish {
     uint8_t gid[16];            /* The session's, by 'gid_index'. */
     uint8_t qp_type;            /* enum port_qp_type. */
     bool is_kernels;            /* PORT_CONNECT_KERNEL. */
-    uint8_t binding;            /* The endpoint's number for it; 0: none. */
-    uint32_t claimed;           /* Channel's id, WISH_CLAIMED only. */
     uint64_t order;             /* Grows with each new wish. */
     long long int made_at;      /* time_msec() at which 'order' was set. */
-    bool travels;               /* It, or its peer, was bound before, and goes
-                                 * on in another session. */
-    bool is_untouched;          /* PORT_CONNECT_UNTOUCHED. */
     bool can_rest;              /* PORT_CONNECT_CAN_REST. */
 
     /* Where that is, if on another host. */
@@ -70,26 +59,19 @@ struct wish {
     char *far_port;
     struct wish_rest rest;
     bool is_quiet;              /* That host was asked for no "unready". */
+    bool offers_hca;            /* As that host was told last. */
 
     /* What it got. */
-    enum wish_state state;
+    struct binding binding;
     long long int since;        /* time_msec() of this state or answer. */
-    struct channel *channel;    /* WISH_BOUND only... */
+    struct channel *channel;    /* BINDING_BOUND only... */
     struct ovs_list channel_node;       /* In channel's 'wishes'. */
-    uint32_t from;              /* Id of the channel that the QP is still
-                                 * to leave for it; 0: none. */
     struct wish *peer;          /* May be the wish itself; NULL: far. */
     uint8_t side;               /* Of the channel. */
-    uint8_t peer_binding;       /* The peer's 'binding'. */
     enum port_answer answer;    /* Last sent, 0 for none. */
     bool no_room;               /* Refused for want of room for a channel. */
-    bool no_hca;                /* An HCA could not carry it. */
-    bool has_left_hca;          /* It uses the transport until it is back. */
-    bool lost_hca;              /* It left by itself, and awaits the delay. */
-    bool offers_hca;            /* As its last "wish" has said. */
-    bool peer_on_hca;           /* As the peer's last "wish" has said. */
     int error;                  /* With 'answer' REFUSED: errno, or 0. */
-    int hca_error;              /* With 'no_hca': what it said, or 0. */
+    int hca_error;              /* With BINDING_ADAPTER_UNFIT: errno, or 0. */
     uint8_t hca_gid_index;      /* The device's, with a native peer. */
     uint32_t hca_qpn;           /* On the HCA that carries it, or 0... */
     uint32_t peer_hca_qpn;      /* ...and its peer's. */
@@ -101,8 +83,8 @@ struct wish *wish_create(struct session *, uint32_t qpn);
 void wish_destroy(struct wish *, const char *reason);
 void wish_set_far(struct wish *, const char *host, const char *port);
 
-void wish_set_state(struct wish *, enum wish_state, const char *format, ...)
-    OVS_PRINTF_FORMAT(3, 4);
+void wish_set_reason(struct wish *, const char *format, ...)
+    OVS_PRINTF_FORMAT(2, 3);
 #define WISH_UNREADY "the peer does not name this QP yet"
 #define WISH_UNREADY_FOR_GUEST \
     "the peer's QP is not in RTR, or is connected to another QP or GID"
@@ -114,21 +96,11 @@ bool wish_target_is_awaited(const struct port *, const struct session *,
                             const struct wish *target);
 void wish_note_denial(const struct wish *, const char *reason);
 void wish_tell_rest(struct wish *);
-void wish_call_back(struct wish *);
+void wish_send_again(const struct wish *);
 void wish_send_bound(const struct wish *);
+void wish_send_hold(const struct wish *);
 void wish_send_revoke(const struct wish *, uint32_t channel,
                       const char *reason);
-void wish_join(struct wish *, struct wish *peer, struct channel *,
-               uint8_t side, const char *rule);
-void wish_move(struct wish *, struct channel *, uint8_t side,
-               const char *rule);
-void wish_set_from(struct wish *, uint32_t channel);
-bool wish_has_moved(struct wish *);
-void wish_unbind(struct wish *, const char *reason);
-void wish_lose_peer(struct wish *, const char *reason);
-void wish_await_peer(struct wish *);
-void wish_send_hold(const struct wish *);
-void wish_let_travel(struct wish *);
 void wish_note_peer_gone(struct wish *, bool peer_is_vm);
 struct channel *wish_get_channel(const struct wish *);
 void wish_set_no_room(struct wish *, bool no_room);
@@ -145,12 +117,10 @@ wish_names(const struct wish *w, uint32_t qpn, const uint8_t gid[16],
             && !memcmp(w->peer_gid, gid, 16));
 }
 
-/* May 'w' be bound to a QP with these flags?  A QP with a past must not meet a
- * new one that has its peer's number. */
 static inline bool
-wish_fits_past(const struct wish *w, bool travels, bool is_untouched)
+wish_is(const struct wish *w, enum binding_state state)
 {
-    return w->travels == travels || (travels ? is_untouched : w->is_untouched);
+    return w->binding.state == state;
 }
 
 #endif /* agent/connect/wish.h */

@@ -295,7 +295,7 @@ put_sessions(struct page *page, const struct port *port)
         n_mrs += guest_mrs;
         pinned += pins_get_bytes(s);
         HMAP_FOR_EACH (w, node, &s->wishes) {
-            if (w->state == WISH_BOUND) {
+            if (wish_is(w, BINDING_BOUND)) {
                 n_connected[channel_get_path(w->channel)]++;
                 n_relayed += far_statistics_get_kind(w->channel, 0)
                              == STREAM_RELAYED;

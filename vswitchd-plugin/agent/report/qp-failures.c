@@ -79,7 +79,7 @@ find_cause(const struct session *s, const struct failure_entry *e)
     const struct wish *w = connect_lookup(s, e->qpn);
     const char *cause = failures_describe(e->cause);
 
-    if (e->cause == FAILURE_NO_PATH && w && w->state == WISH_PENDING) {
+    if (e->cause == FAILURE_NO_PATH && w && binding_waits(w->binding.state)) {
         return w->reason;
     }
     if (!cause && e->status < FAILURES_N_STATUSES) {

@@ -143,7 +143,7 @@ port_status(const struct port *port)
         n_cqs += cqs;
         n_mrs += mrs;
         HMAP_FOR_EACH (w, node, &s->wishes) {
-            if (w->state == WISH_BOUND) {
+            if (wish_is(w, BINDING_BOUND)) {
                 n_bound[channel_get_path(w->channel)]++;
             }
         }

@@ -95,14 +95,17 @@ report_path_name(const struct channel *c)
 static const char *
 wish_path_name(const struct wish *w)
 {
-    switch (w->state) {
-    case WISH_BOUND:
-        return (!w->from ? report_path_name(w->channel) : "moving");
-    case WISH_CLAIMED:
+    switch (w->binding.state) {
+    case BINDING_BOUND:
+        return (!w->binding.from ? report_path_name(w->channel) : "moving");
+    case BINDING_RESUMING:
         return "resuming";
-    case WISH_ORPHAN:
+    case BINDING_NONE:
+    case BINDING_UNBOUND:
+    case BINDING_CLOSED:
         return "unbound";
-    case WISH_PENDING:
+    case BINDING_PENDING:
+    case BINDING_MIGRATING:
     default:
         return (w->answer == PORT_ANSWER_WAITING ? "waiting"
                 : w->answer == PORT_ANSWER_NO_TARGET ? "no-target"
@@ -130,14 +133,14 @@ put_wish(struct json *json, const struct wish *w)
 
     put_gid(json, "peer_gid", w->peer_gid);
     put_int(json, "peer_qpn", w->peer_qpn);
-    if (w->state == WISH_BOUND) {
+    if (wish_is(w, BINDING_BOUND)) {
         json_object_put_string(json, "peer_port", wish_peer_port(w));
         if (!w->peer && w->far_host) {
             json_object_put_string(json, "peer_host", w->far_host);
         }
         put_channel(json, w->channel);
         if (channel_get_path(w->channel) == PORT_PATH_HCA && w->channel->far
-            && !w->from) {
+            && !w->binding.from) {
             json_object_put_string(json, "hca_kind",
                                    w->channel->by_hca
                                    ? "transport" : "offload");
@@ -590,7 +593,7 @@ count_carried(const struct channel *c)
     const struct wish *w;
 
     LIST_FOR_EACH (w, channel_node, &c->wishes) {
-        if (!w->from) {
+        if (!w->binding.from) {
             counters_page_set_channel(w->session, w->qpn, c);
         }
     }

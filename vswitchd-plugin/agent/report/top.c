@@ -178,7 +178,7 @@ add_to_pair(void *pairs_, const struct session *s, uint32_t qpn,
     const struct reading *r = find_reading(pairs->top, s, qpn);
     const struct traffic *before = r ? &r->traffic : &none;
     const struct wish *w = connect_lookup(s, qpn);
-    bool bound = w && w->state == WISH_BOUND;
+    bool bound = w && wish_is(w, BINDING_BOUND);
     char gid[INET6_ADDRSTRLEN];
     struct pair *pair;
     int way;

@@ -270,11 +270,11 @@ put_direct(const struct trace *t, struct ds *ds)
 static const char *
 why_elsewhere(const struct trace *t, const struct wish *w)
 {
-    if (get_verdict(t) != PORT_PATH_HCA || w->state != WISH_BOUND
+    if (get_verdict(t) != PORT_PATH_HCA || !wish_is(w, BINDING_BOUND)
         || !path_is_at(t->decision.dst, w->far_host, w->far_port)) {
         return NULL;
     }
-    return w->no_hca ? wish_why_no_hca(w)
+    return w->binding.adapter == BINDING_ADAPTER_UNFIT ? wish_why_no_hca(w)
            : channel_get_path(w->channel) == PORT_PATH_HCA ? NULL
            : session_why_no_hca(w->session) ? session_why_no_hca(w->session)
            : far_wish_get_obstacles(w).no_transport;
