@@ -829,9 +829,11 @@ take_binding(struct wish *w, const struct channel *c,
              const struct json *params, enum binding_event_kind kind)
 {
     const struct far_wish *fw = find_peer(w);
-    const struct binding_peer p = describe_peer(w, fw);
+    struct binding_peer p = describe_peer(w, fw);
     uint32_t number = w->binding.number;
 
+    /* Only a probe can have changed the path since the driver chose it. */
+    p.wants_adapter = far_wish_can_transport(w);
     far_get_number(params, "binding", CHAN_MAX_BINDING, &number);
 
     const struct binding_event e = {
