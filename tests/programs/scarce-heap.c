@@ -56,15 +56,15 @@ malloc(size_t size)
 }
 
 void *
-calloc(size_t n, size_t size)
+calloc(size_t nmemb, size_t size)
 {
-    return MUST_FAIL() ? NULL : real_calloc(n, size);
+    return MUST_FAIL() ? NULL : real_calloc(nmemb, size);
 }
 
 void *
-realloc(void *p, size_t size)
+realloc(void *ptr, size_t size)
 {
-    return MUST_FAIL() ? NULL : real_realloc(p, size);
+    return MUST_FAIL() ? NULL : real_realloc(ptr, size);
 }
 
 void *

@@ -28,7 +28,7 @@ def main() -> None:
     message = (data, size, byte, 1 - rank, 0, world)
 
     def exchange(number: int) -> float:
-        data[0] = number % 256 if rank == sender else 0
+        data[0] = bytes([number % 256 if rank == sender else 0])
         for _ in range(4):      # The ranks are in step, and have been quick.
             mpi.MPI_Barrier(world)
         start = time.monotonic()
