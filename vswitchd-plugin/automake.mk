@@ -232,10 +232,10 @@ libpvrdma_agent_a_SOURCES = \
 	vswitchd-plugin/agent/connect/native.c \
 	vswitchd-plugin/agent/connect/native.h \
 	vswitchd-plugin/agent/connect/vm-leave.c \
+	vswitchd-plugin/agent/connect/wish-answer.c \
+	vswitchd-plugin/agent/connect/wish-answer.h \
 	vswitchd-plugin/agent/connect/wish-rest.c \
 	vswitchd-plugin/agent/connect/wish-rest.h \
-	vswitchd-plugin/agent/connect/wish-step.c \
-	vswitchd-plugin/agent/connect/wish-step.h \
 	vswitchd-plugin/agent/connect/wish.c \
 	vswitchd-plugin/agent/connect/wish.h \
 	vswitchd-plugin/agent/far.c \

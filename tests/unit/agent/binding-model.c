@@ -350,7 +350,7 @@ tell_host(struct model *m, int s, const struct binding_peer *peer,
     }
 }
 
-/* As wish-step.c. */
+/* As wish.c. */
 static unsigned int
 step(struct model *m, int s, struct binding_event e)
 {

@@ -49,7 +49,7 @@
  * The repeated requests then differ, and each machine corrects its own end.
  * On one host the agent gives the same events to both machines directly.
  *
- * Place: wish-step.c applies events and executes the actions.  Only this
+ * Place: wish.c applies events and executes the actions.  Only this
  * module changes a struct binding.  It has no I/O and no clock, and
  * tests/unit/agent/binding-model.c runs it in every order. */
 

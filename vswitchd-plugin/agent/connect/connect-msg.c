@@ -10,7 +10,7 @@
 #include <sys/socket.h>
 
 #include "agent/channel/channel.h"
-#include "agent/connect/wish-step.h"
+#include "agent/connect/wish.h"
 #include "agent/port/lease.h"
 #include "agent/port/port.h"
 #include "agent/port/session.h"

@@ -10,7 +10,6 @@
 
 #include "agent/channel/far-channel-private.h"
 #include "agent/connect/far-binding.h"
-#include "agent/connect/wish-step.h"
 #include "agent/connect/wish.h"
 #include "agent/peer/far-json.h"
 #include "agent/peer/peers.h"

@@ -11,7 +11,6 @@
 #include "agent/channel/far-channel-private.h"
 #include "agent/channel/far-hca.h"
 #include "agent/connect/connect.h"
-#include "agent/connect/wish-step.h"
 #include "agent/connect/wish.h"
 #include "agent/peer/far-json.h"
 #include "agent/peer/peers.h"

@@ -14,7 +14,7 @@
 #include "agent/cluster/cluster.h"
 #include "agent/connect/far-binding.h"
 #include "agent/connect/far-wish.h"
-#include "agent/connect/wish-step.h"
+#include "agent/connect/wish-answer.h"
 #include "agent/connect/wish.h"
 #include "agent/peer/peers.h"
 #include "agent/port/registry.h"

@@ -7,7 +7,7 @@
 
 #include "agent/channel/channel.h"
 #include "agent/connect/connect.h"
-#include "agent/connect/wish-step.h"
+#include "agent/connect/wish-answer.h"
 #include "agent/connect/wish.h"
 #include "agent/port/session.h"
 

@@ -13,7 +13,7 @@
 #include "agent/connect/connect.h"
 #include "agent/connect/far-move.h"
 #include "agent/connect/native.h"
-#include "agent/connect/wish-step.h"
+#include "agent/connect/wish.h"
 #include "agent/peer/peers.h"
 #include "agent/port/session.h"
 #include "openvswitch/vlog.h"

@@ -14,7 +14,7 @@
 #include "agent/channel/native-channel.h"
 #include "agent/channel/roce-channel.h"
 #include "agent/connect/connect-private.h"
-#include "agent/connect/wish-step.h"
+#include "agent/connect/wish-answer.h"
 #include "agent/connect/wish.h"
 #include "agent/port/session.h"
 #include "openvswitch/vlog.h"

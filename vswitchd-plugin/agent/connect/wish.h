@@ -8,8 +8,8 @@
  * ==========================================
  *
  * A wish is the request of binding-machine.h with all that the agent keeps for
- * it: whom it names, where that QP is, and the last answer.  wish-step.h
- * changes its binding.
+ * it: whom it names, where that QP is, and the last answer.
+ * wish-answer.h tells the endpoint.
  *
  * A bound wish's other end is a wish of this host ('peer'), a native endpoint,
  * or a QP of another host: then the channel says which host's.
@@ -83,30 +83,32 @@ struct wish *wish_create(struct session *, uint32_t qpn);
 void wish_destroy(struct wish *, const char *reason);
 void wish_set_far(struct wish *, const char *host, const char *port);
 
-void wish_set_reason(struct wish *, const char *format, ...)
-    OVS_PRINTF_FORMAT(2, 3);
-#define WISH_UNREADY "the peer does not name this QP yet"
-#define WISH_UNREADY_FOR_GUEST \
-    "the peer's QP is not in RTR, or is connected to another QP or GID"
-
-void wish_answer(struct wish *, enum port_answer, bool asked,
-                 const char *guest_reason, const char *reason);
-void wish_answer_unready(struct wish *, bool is_patient, bool asked);
-bool wish_target_is_awaited(const struct port *, const struct session *,
-                            const struct wish *target);
-void wish_note_denial(const struct wish *, const char *reason);
-void wish_tell_rest(struct wish *);
-void wish_send_again(const struct wish *);
-void wish_send_bound(const struct wish *);
-void wish_send_hold(const struct wish *);
-void wish_send_revoke(const struct wish *, uint32_t channel,
-                      const char *reason);
-void wish_note_peer_gone(struct wish *, bool peer_is_vm);
 struct channel *wish_get_channel(const struct wish *);
 void wish_set_no_room(struct wish *, bool no_room);
 size_t wish_count_no_room(void);
 const char *wish_peer_port(const struct wish *);
 const char *wish_why_no_hca(const struct wish *);
+
+/* Gives events to the binding of a wish, and executes the actions.
+ *
+ * Each function returns the enum binding_action bits of the step.  Those from
+ * BINDING_RESTART on are left to the caller.  A 'reason' is for the operator,
+ * if the step ends a binding or a claim.
+ *
+ * Before BINDING_JOIN the caller sets the wish's 'rule', and its 'peer' if
+ * that is on this host. */
+#define WISH_MIGRATES "it goes on elsewhere"
+#define WISH_PEER_UNBOUND "the peer's QP is not bound any more"
+
+struct binding_channel wish_describe_channel(const struct channel *,
+                                             bool is_usable);
+unsigned int wish_step(struct wish *, const struct binding_peer *,
+                       const struct binding_event *, const char *reason);
+unsigned int wish_meet(struct wish *, const struct binding_peer *,
+                       enum binding_event_kind);
+unsigned int wish_apply(struct wish *, enum binding_event_kind,
+                        const struct channel *, const char *reason);
+void wish_forbid(struct wish *, const char *guest_reason, const char *reason);
 
 /* Does 'w' name the QP 'qpn' at 'gid', which is of 'type'? */
 static inline bool
