@@ -18,10 +18,10 @@
  *     table -> pages[index >> 12] -> entries[index & 0xfff] -> object
  *
  * Thread-safety: lookups need no lock; changes are serialized by the caller.
- * A page's addresses stay valid.  The object must outlive the lookup: the caller
- * says how (for memory regions: lanes).  Who finds it by id_table_use() leaves
- * a mark, so that whoever removes it knows whether there is anybody to wait
- * for. */
+ * A page's addresses stay valid.  The object must outlive the lookup: the
+ * caller says how (for memory regions: lanes).  Who finds it by id_table_use()
+ * leaves a mark, so that whoever removes it knows whether there is anybody to
+ * wait for. */
 
 #include <stdatomic.h>
 #include <stdbool.h>

@@ -527,6 +527,20 @@ responder_flush(struct qp *qp, struct cq_poller *poller)
     rq_flush(qp, poller);
 }
 
+/* Returns true if the next ACK of 'lane' is for a single request.  Several may
+ * be all that the peer's send queue holds, so their ACK must wake the peer. */
+static bool
+owes_one_request(const struct lane *lane)
+{
+    if (list_is_empty(&lane->ack_list)) {
+        return false;
+    }
+
+    const struct qp *qp = LIST_ELEMENT(lane->ack_list.next, struct qp,
+                                       resp.ack_node);
+    return chan_psn_diff(responder_ack_psn(qp), qp->resp.acked) == 1;
+}
+
 /* Sends the acknowledgements that are owed, as far as there is room, and
  * tells the peer what we have consumed.  'lane' is held. */
 void
@@ -535,8 +549,8 @@ lane_flush(struct lane *lane)
     struct ring_end *ring = lane->ring;
     uint32_t n = 0;
 
-    if (ring) {
-        ring->up.sends_idle_acks = !lane->ack_is_awaited;
+    if (PV_UNLIKELY(!lane->ack_is_awaited) && ring) {
+        ring->up.sends_idle_acks = owes_one_request(lane);
     }
     for (; !list_is_empty(&lane->ack_list); n++) {
         struct list *node = lane->ack_list.next;

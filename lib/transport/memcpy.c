@@ -89,7 +89,8 @@ n_used(const struct ring_end *lane)
 }
 
 /* Returns true if the message just published can wait for the next one that
- * wakes the peer.  Such messages must not fill the ring. */
+ * wakes the peer.  Only one may: a peer that signals nothing and never polls
+ * needs these ACKs to empty its send queue. */
 static bool
 may_lie_unread(struct ring_end *lane, uint32_t peer_asleep)
 {
@@ -97,7 +98,7 @@ may_lie_unread(struct ring_end *lane, uint32_t peer_asleep)
         return false;
     }
     read_consumed(lane);
-    return n_used(lane) < PUBLISH_SLOTS;
+    return n_used(lane) <= 1;
 }
 
 /* Rings the peer, which has asked for it. */
@@ -108,9 +109,7 @@ ring_wake(struct ring_end *lane)
     uint32_t peer_asleep = atomic_load_explicit(word, memory_order_relaxed);
 
     if (may_lie_unread(lane, peer_asleep)) {
-        if (lane->rung_at + 1 == tx_head(lane) || n_used(lane) == 1) {
-            lane->rung_at = tx_head(lane);
-        }
+        lane->rung_at = tx_head(lane);
         return;
     }
 

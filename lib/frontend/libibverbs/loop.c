@@ -29,7 +29,7 @@ static __thread struct {
     unsigned int n_events;      /* ...and the events taken since. */
     uint64_t sent_ns;           /* When replies began to gather. */
     uint64_t rest_until_ns;     /* The thread takes no lanes before then. */
-    uint64_t mask;              /* Signals that are blocked outside handlers. */
+    uint64_t mask;              /* Signals blocked outside handlers. */
     bool has_mask;
     struct waiter waiter;
 } self;

@@ -73,7 +73,7 @@ test_lanes_end_with_their_channel(void)
         REQUIRE(conf_connect(p.qb, 0, p.qa->qpn, NULL));
         REQUIRE(conf_roundtrip(&p));
         REQUIRE(conf_count_lanes(p.qa) == 1);
-        REQUIRE(count_allocated(p.a->device) == n_lanes);       /* Used again. */
+        REQUIRE(count_allocated(p.a->device) == n_lanes);   /* Used again. */
     }
 }
 

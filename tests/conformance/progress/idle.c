@@ -134,6 +134,25 @@ test_idle_ack_ends_a_drain(void)
     REQUIRE(becomes_set(&p.a->async[EVENT_SQ_DRAINED]));
 }
 
+/* An adapter would not forgive a program that signals nothing. */
+static void
+test_idle_acks_empty_a_send_queue(void)
+{
+    const struct conf_wr wr = { .opcode = WR_RDMA_WRITE };
+    struct conf_pair p;
+
+    REQUIRE(post_unsignaled(&p));
+    for (uint32_t i = 0; i < 3 * p.qa->sq.wq.max_wr; i++) {
+        int error = conf_post(p.qa, &wr);
+
+        for (uint64_t ms = 0; error == ENOMEM && ms < conf_ms(2000); ms++) {
+            usleep(1000);
+            error = conf_post(p.qa, &wr);
+        }
+        REQUIRE(!error);
+    }
+}
+
 static void
 test_idle_ack_lets_a_local_request_complete(void)
 {
@@ -224,6 +243,7 @@ const struct conf_case idle_cases[] = {
     CASE(test_idle_single_messages_touch_few_pages, ON_MEMCPY | NOT_DIRECT),
     CASE(test_idle_lane_frees_its_pool, ON_MEMCPY | NOT_DIRECT),
     CASE(test_idle_ack_ends_a_drain, ON_MEMCPY),
+    CASE(test_idle_acks_empty_a_send_queue, ON_MEMCPY),
     CASE(test_idle_ack_lets_a_local_request_complete, ON_MEMCPY),
     CASE(test_idle_ack_lets_a_bad_request_fail, ON_MEMCPY),
     CASE(test_idle_acks_do_not_fill_the_ring, ON_MEMCPY | NOT_DIRECT),

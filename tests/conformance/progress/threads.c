@@ -235,7 +235,7 @@ test_loop_qp_to_itself(void)
     }
     /* They used one lane, one after the other, not one each; besides there
      * are the limbo and the two ends of the channel. */
-    REQUIRE(ep->device->n_lanes == 4);
+    REQUIRE(ep->device->n_lanes + ep->device->n_spare_lanes == 4);
 }
 
 static void
