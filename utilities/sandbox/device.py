@@ -104,8 +104,10 @@ def plan_ports(ports: list[str], env: dict[str, str]) -> dict[str, list[str]]:
 def make_shared_dir(top: Path) -> Path:
     """Makes a directory in 'top' that other users reach only by a secret name,
     which pvrdma-run puts into the command's environment.  Returns another
-    name, for command lines and sockets, which all users can read."""
-    secret = top / os.urandom(12).hex()
+    name, for command lines and sockets, which all users can read.
+
+    /proc shows a hash of the secret, of 64 bits, as the source of a mount."""
+    secret = top / os.urandom(20).hex()
     secret.mkdir()
     for path in secret, top:
         path.chmod(0o711)
@@ -119,7 +121,7 @@ def run_words(ports: list[str]) -> list[str]:
 
 
 def add_command(env: dict[str, str], name: str, script: str) -> None:
-    path = Path(env['PVRDMA_SANDBOX'], 'bin', name)
+    path = Path(env['PATH'].partition(':')[0], name)
     path.write_text(f'#!/bin/sh\n{script}\n')
     path.chmod(0o755)
 
@@ -149,14 +151,17 @@ def unshare_mounts() -> None:
     mount('none', Path('/'), flags=MS_REC | MS_SLAVE)
 
 
-def overlay_classes(tree: Path) -> None:
-    """Gives the caller a /sys/class that also has the devices of 'tree', the
-    library's copy of that directory."""
+def overlay_classes(private: Path, public: Path) -> None:
+    """Gives the caller a /sys/class that also has the devices of 'private',
+    the library's copy of /sys.  Other users reach that copy at 'public'."""
     unshare_mounts()
+    mount(str(private), public, flags=MS_BIND)
+    tree = public / CLASSES.name
     hosts = Path(f'/proc/self/fd/{os.open(CLASSES, os.O_RDONLY)}')
     mount('classes', CLASSES, 'tmpfs')
     for name in {*os.listdir(hosts), *OURS}:
         (CLASSES / name).mkdir()
+        (CLASSES / name).chmod(0o755)
         if name not in OURS:
             mount(str(hosts / name), CLASSES / name, flags=MS_BIND | MS_REC)
             continue
@@ -168,14 +173,18 @@ def overlay_classes(tree: Path) -> None:
             (CLASSES / name / entry).symlink_to(target)
 
 
-def prepare_sysfs(ports: list[str], env: dict[str, str]) -> Callable[[], None]:
-    """Returns what the command has to run before it starts."""
+def prepare_sysfs(ports: list[str], env: dict[str, str],
+                  public: Path) -> Callable[[], None]:
+    """Returns what the command has to run before it starts.  Makes the
+    directory 'public', on which the devices' files are then mounted."""
+    public.mkdir()
     tree = Path(subprocess.check_output(
         [*run_words(ports), 'sh', '-c', f'cd {CLASSES / OURS[0]} && pwd -P'],
-        env=env, text=True, timeout=START_TIMEOUT_S).strip()).parent
+        env=env, text=True, timeout=START_TIMEOUT_S,
+        umask=0o022).strip()).parents[1]
     try:
         subprocess.run(['true'], check=True,
-                       preexec_fn=lambda: overlay_classes(tree))
+                       preexec_fn=lambda: overlay_classes(tree, public))
     except subprocess.SubprocessError:
         print('pvrdma-sandbox: programs that read /sys by raw system calls, '
               'as in Go, will not find the device; allow user and mount '
@@ -184,4 +193,4 @@ def prepare_sysfs(ports: list[str], env: dict[str, str]) -> Callable[[], None]:
     if os.geteuid() and shutil.which('sudo'):
         add_command(env, 'sudo', 'echo "pvrdma-sandbox: sudo cannot work in a '
                     'user namespace; give --no-namespaces" >&2; exit 1')
-    return lambda: overlay_classes(tree)
+    return lambda: overlay_classes(tree, public)

@@ -105,6 +105,7 @@ set_ops(struct verbs_context *verbs)
     verbs->query_port = fe_query_port;
     verbs->query_device_ex = fe_query_device;
     verbs->create_cq_ex = fe_cq_ex_create;
+    verbs->modify_cq = fe_cq_modify;
     verbs->create_qp_ex = fe_qp_ex_create;
     verbs->create_srq_ex = fe_srq_ex_create;
     verbs->query_rt_values = fe_query_rt_values;

@@ -212,3 +212,14 @@ fe_cq_arm(struct ibv_cq *ibv, int solicited_only)
 {
     return cq_arm(fe_cq(ibv)->core, solicited_only != 0);
 }
+
+/* Moderation only allows a device to delay events.  This one delays none. */
+int
+fe_cq_modify(struct ibv_cq *ibv, struct ibv_modify_cq_attr *attr)
+{
+    return attr->attr_mask & ~IBV_CQ_ATTR_MODERATE
+           ? fe_error(fe_explain(ibv->context, EINVAL, "ibv_modify_cq: "
+                                 "attr_mask has more than "
+                                 "IBV_CQ_ATTR_MODERATE"))
+           : 0;
+}

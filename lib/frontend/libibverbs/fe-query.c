@@ -140,6 +140,8 @@ fe_query_device(struct ibv_context *context,
     all.phys_port_cnt_ex = 1;
     all.completion_timestamp_mask = UINT64_MAX;
     all.hca_core_clock = CLOCK_KHZ;
+    all.cq_mod_caps.max_cq_count = UINT16_MAX;
+    all.cq_mod_caps.max_cq_period = UINT16_MAX;
     copy_sized(ibv, size, &all, sizeof all);
     return 0;
 }
@@ -260,11 +262,8 @@ uint32_t
 fe_resolve_gid(struct ibv_context *context, uint32_t index,
                struct device_attr *attr)
 {
-    const struct fe_device *device = FE_CONTAINER(context->device,
-                                                  struct fe_device, ibv);
-
     device_get_attr(fe_context(context)->core, attr);
-    return gid_table_resolve(device->dir, attr, index);
+    return gid_table_resolve(attr, index);
 }
 
 /* Stores the GID with 'index' in '*gid', all zeros if there is none there

@@ -480,6 +480,7 @@ int fe_cq_create(struct ibv_context *, uint32_t cqe, void *cq_context,
                  struct fe_cq **);
 int fe_cq_poll(struct ibv_cq *, int n, struct ibv_wc *);
 int fe_cq_arm(struct ibv_cq *, int solicited_only);
+int fe_cq_modify(struct ibv_cq *, struct ibv_modify_cq_attr *);
 struct ibv_cq_ex *fe_cq_ex_create(struct ibv_context *,
                                   struct ibv_cq_init_attr_ex *);
 

@@ -9,7 +9,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/container.h"
 #include "verbs/device.h"
 
 #define ROCE_IPV4_INDEX 3
@@ -22,16 +21,14 @@ is_ipv4(const struct device_gid *gid)
     return !memcmp(gid->raw, ipv4_prefix, sizeof ipv4_prefix);
 }
 
-/* Returns the entry of 'attr' that a program means by 'index'.  In a pod an
- * unused index 3 repeats the IPv4 address, or else the first address. */
+/* Returns the entry of 'attr' that a program means by 'index'.  An unused
+ * index 3 repeats the IPv4 address, or else the first address. */
 uint32_t
-gid_table_resolve(const char *port_dir, const struct device_attr *attr,
-                  uint32_t index)
+gid_table_resolve(const struct device_attr *attr, uint32_t index)
 {
     uint32_t n = attr->n_gids;
 
-    if (index != ROCE_IPV4_INDEX || n > index || n < 2
-        || !container_port_is_pods(port_dir)) {
+    if (index != ROCE_IPV4_INDEX || n > index || n < 2) {
         return index;
     }
     return !is_ipv4(&attr->gids[1]) && is_ipv4(&attr->gids[n - 1]) ? n - 1 : 1;

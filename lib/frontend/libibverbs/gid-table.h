@@ -7,8 +7,8 @@
 /* What makes a port's GIDs look like those of a RoCE adapter.
  * ===========================================================
  *
- * Programs pick a GID by its network interface.  Manifests of pods pick index
- * 3, where an adapter has its first IPv4 address for RoCE v2.
+ * Programs pick a GID by its network interface.  Scripts and manifests pick
+ * index 3, where an adapter has its first IPv4 address for RoCE v2.
  *
  * Place: the queries, sysfs, and the verbs that take an index.
  *
@@ -19,8 +19,7 @@
 
 struct device_attr;
 
-uint32_t gid_table_resolve(const char *port_dir, const struct device_attr *,
-                           uint32_t index);
+uint32_t gid_table_resolve(const struct device_attr *, uint32_t index);
 unsigned int gid_table_find_interface(const struct device_attr *,
                                       uint32_t index, char name[IF_NAMESIZE]);
 

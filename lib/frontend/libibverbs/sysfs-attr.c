@@ -171,7 +171,7 @@ copy_gids(const struct snapshot *s, struct device_attr *port)
  * false, with empty 'text', if the file has no value now: reading it must fail
  * with EINVAL. */
 bool
-sysfs_attr_format(size_t attr, const char *port_dir, const struct snapshot *s,
+sysfs_attr_format(size_t attr, const struct snapshot *s,
                   char text[SYSFS_ATTR_SIZE])
 {
     static const uint8_t no_gid[16];
@@ -183,7 +183,7 @@ sysfs_attr_format(size_t attr, const char *port_dir, const struct snapshot *s,
     uint64_t count;
 
     copy_gids(s, &port);
-    index = gid_table_resolve(port_dir, &port, index);
+    index = gid_table_resolve(&port, index);
 
     const struct device_gid *gid = index < port.n_gids ? &port.gids[index]
                                                        : NULL;

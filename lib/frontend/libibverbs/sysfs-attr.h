@@ -24,7 +24,7 @@ struct snapshot;
 bool sysfs_attr_name(size_t attr, char name[SYSFS_ATTR_SIZE]);
 bool sysfs_attr_find(const char *name, size_t *attrp);
 bool sysfs_attr_is_constant(size_t attr);
-bool sysfs_attr_format(size_t attr, const char *port_dir,
-                       const struct snapshot *, char text[SYSFS_ATTR_SIZE]);
+bool sysfs_attr_format(size_t attr, const struct snapshot *,
+                       char text[SYSFS_ATTR_SIZE]);
 
 #endif /* lib/frontend/libibverbs/sysfs-attr.h */

@@ -139,7 +139,8 @@ put_file(const char *root, char *path, const char *text)
     if (fd < 0) {
         return false;
     }
-    bool ok = write(fd, text, strlen(text)) == (ssize_t) strlen(text);
+    bool ok = (write(fd, text, strlen(text)) == (ssize_t) strlen(text)
+               && !fchmod(fd, 0444));           /* Whatever the umask. */
     close(fd);
     if (ok && rename(new, path)) {
         make_parents(root, path);
@@ -217,6 +218,23 @@ put_uverbs(const char *root, const struct ibv_device *ibv)
             && put_link(root, path, "/dev/null"));
 }
 
+/* Writes the link "device", which an adapter has to its PCI function.  Ours
+ * leads to a directory that has such a name but is on no bus, so that programs
+ * do not take the device for a GPU's neighbor.  NCCL merges devices that
+ * differ only in the function, so the bus number tells ours apart. */
+static bool
+put_function(const char *root, const struct fe_device *device, size_t index)
+{
+    char function[SYSFS_ATTR_SIZE], path[SYSFS_PATH_SIZE];
+
+    snprintf(function, sizeof function, "ffff:%02zx:00.0", index);
+    return (sysfs_join(path, "%s/numa_node", function)
+            && put_attr(root, device, path, "-1\n")
+            && sysfs_join(path, "%s" SYSFS_DEVICES "/%s/device", root,
+                          device->ibv.name)
+            && put_link(root, path, function));
+}
+
 static bool
 put_device(const char *root, const struct fe_device *device)
 {
@@ -228,7 +246,7 @@ put_device(const char *root, const struct fe_device *device)
         memset(&snapshot, 0, sizeof snapshot);
     }
     for (size_t i = 0; sysfs_attr_name(i, name); i++) {
-        sysfs_attr_format(i, device->dir, &snapshot, text);
+        sysfs_attr_format(i, &snapshot, text);
         if (!put_attr(root, device, name, text)) {
             return false;
         }
@@ -250,7 +268,7 @@ put_tree(const char *root)
         return false;
     }
     for (size_t i = 0; (device = fe_device_get(i)); i++) {
-        if (!put_device(root, device)) {
+        if (!put_device(root, device) || !put_function(root, device, i)) {
             return false;
         }
     }
@@ -393,7 +411,7 @@ sysfs_tree_refresh(const char *root, const struct fe_device *device,
 
     int error = snapshot_take(device->dir, &snapshot);
     if (!error || error == ENOENT) {
-        bool has_value = sysfs_attr_format(attr, device->dir, &snapshot, text);
+        bool has_value = sysfs_attr_format(attr, &snapshot, text);
 
         put_attr(root, device, name, text);
         return has_value;

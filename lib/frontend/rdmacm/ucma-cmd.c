@@ -16,6 +16,8 @@
 
 #include <infiniband/verbs.h>
 
+#include "base/complain.h"
+
 /* rdma_write_cm_event() is in Linux 6.18 and later, so the system's header may
  * lack it.  This is the part of its command that the kernel uses. */
 #define CMD_WRITE_CM_EVENT 24
@@ -80,6 +82,10 @@ copy_addr(union ucma_addr *addr, const void *data, size_t size)
     if (!size || size != addr_size(data)) {
         return EINVAL;
     } else if (size > sizeof *addr) {
+        complain("rdma_cm", "addresses of family AF_IB are not offered.  "
+                 "libfabric tries one if no network interface but \"lo\" has "
+                 "a device's IP address; add that address to an interface, or "
+                 "choose another device by FI_VERBS_DEVICE_NAME");
         return EAFNOSUPPORT;
     }
     memcpy(addr, data, size);
@@ -135,11 +141,33 @@ bind_ip(const struct call *call)
     return error ? error : ucma_bind_number(cmd->id, &addr);
 }
 
+/* Returns true for the bind by which librdmacm asks whether the kernel knows
+ * AF_IB.  If that bind fails, librdmacm itself refuses such addresses, and
+ * gives no cause. */
+static bool
+is_af_ib_probe(const struct call *call)
+{
+    static const uint8_t any[16];
+    const struct rdma_ucm_bind *cmd = call->cmd;
+    struct ucma_addr_ib addr;
+
+    memcpy(&addr, &cmd->addr, sizeof addr);
+    return call->id->port_space == RDMA_PS_IB && addr.family == AF_IB
+           && cmd->addr_size == sizeof addr
+           && !memcmp(addr.gid, any, sizeof any)
+           && !(uint16_t) be64toh(addr.sid);
+}
+
 static int
 bind_addr(const struct call *call)
 {
     const struct rdma_ucm_bind *cmd = call->cmd;
     union ucma_addr addr;
+
+    if (!cmd->reserved && is_af_ib_probe(call)) {
+        return 0;
+    }
+
     int error = cmd->reserved ? EINVAL
                               : copy_addr(&addr, &cmd->addr, cmd->addr_size);
 

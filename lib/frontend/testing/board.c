@@ -55,7 +55,8 @@ open_board(void)
     const char *problem = fd < 0 ? strerror(errno) : map_board(fd);
     if (problem) {
         complain(path, "--strict and --fail are off in this program: %s; run "
-                 "it as the sandbox's user, with the sandbox's library",
+                 "it with the sandbox's library, as the sandbox's user or "
+                 "under root's --exec without --dir",
                  problem);
     }
     if (fd >= 0) {

@@ -135,7 +135,9 @@ test_frontend_cq_ex_attributes(void)
     CU_ASSERT(fe_cq(ibv_cq_ex_to_cq(cq))->core->ignore_overrun);
     CU_ASSERT(!fe_cq(ibv_cq_ex_to_cq(cq))->core->keeps_times);
     CU_ASSERT_EQUAL(ibv_dealloc_pd(domain), EBUSY);
-    CU_ASSERT_EQUAL(ibv_modify_cq(ibv_cq_ex_to_cq(cq), &modify), EOPNOTSUPP);
+    CU_ASSERT_EQUAL(ibv_modify_cq(ibv_cq_ex_to_cq(cq), &modify), 0);
+    modify.attr_mask = IBV_CQ_ATTR_RESERVED;
+    CU_ASSERT_EQUAL(ibv_modify_cq(ibv_cq_ex_to_cq(cq), &modify), EINVAL);
     CU_ASSERT_EQUAL(ibv_destroy_cq(ibv_cq_ex_to_cq(cq)), 0);
 
     init.parent_domain = pd;    /* Which is none. */
