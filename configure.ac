@@ -35,6 +35,16 @@ AS_IF([test -f "$OVSDIR/lib/netdev-provider.h"], [],
   [AC_MSG_ERROR([$OVSDIR: no Open vSwitch source tree])])
 AS_IF([test -f "$OVSBUILDDIR/vswitchd/bridge.o"], [],
   [AC_MSG_ERROR([$OVSBUILDDIR: no built Open vSwitch tree (vswitchd/bridge.o is missing)])])
+
+# The daemons replace some functions of Open vSwitch by the linker's --wrap.
+# Link-time optimization binds the calls before that, and the daemons then
+# print empty listings and miss timers.  clang's objects are LLVM bitcode.
+AS_IF([LC_ALL=C grep -aqe '\.gnu\.lto_' -e '\.llvm\.lto' -e '^BC.\{2\}5' \
+         "$OVSBUILDDIR/vswitchd/bridge.o"],
+  [AC_MSG_ERROR([$OVSBUILDDIR: this Open vSwitch was built with -flto, which breaks the agent; build it with -fno-lto, as "./quickstart openvswitch DIR" does])])
+AS_CASE([" $CC $CFLAGS $LDFLAGS"], [*" -flto"*],
+  [AC_MSG_NOTICE([adding -fno-lto, since -flto defeats the linker's --wrap])
+   CFLAGS="$CFLAGS -fno-lto"])
 AC_SUBST([OVSDIR])
 AC_SUBST([OVSBUILDDIR])
 

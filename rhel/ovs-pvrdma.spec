@@ -10,6 +10,9 @@
 
 %{!?ovs_version: %global ovs_version 3.1.4}
 
+# Link-time optimization defeats the linker's --wrap, which the daemons need.
+%global _lto_cflags %{nil}
+
 Name:           ovs-pvrdma
 Version:        0.8.0
 Release:        1%{?dist}

@@ -23,9 +23,12 @@
 #include "jsonrpc.h"
 #include "openvswitch/dynamic-string.h"
 #include "openvswitch/json.h"
+#include "openvswitch/vlog.h"
 #include "socket-util.h"
 #include "unixctl.h"
 #include "util.h"
+
+VLOG_DEFINE_THIS_MODULE(pvrdma_snapshot);
 
 /* With fewer QPs, destinations and channels, the main loop writes a listing in
  * about 30 ms. */
@@ -98,6 +101,12 @@ finish(struct snapshot *s)
         next_result = json_string_create_nocopy(ds_steal_cstr(&s->text));
         next_result->type = JSON_SERIALIZED_OBJECT;
         appctl_reply(s->conn, NULL);
+        if (next_result) {
+            VLOG_ERR("a listing was lost, since this agent was linked with "
+                     "-flto; build Open vSwitch and the agent with -fno-lto");
+            json_destroy(next_result);
+            next_result = NULL;
+        }
     }
     ds_destroy(&s->text);
     free(s);
