@@ -338,7 +338,9 @@ EXTRA_DIST += $(TESTSUITE_AT) $(TESTSUITE_HELPERS) $(GUESTS) \
 	tests/atlocal.in \
 	tests/configure.m4 \
 	tests/distributions/aarch64 \
+	tests/distributions/aarch64-inside \
 	tests/distributions/archive \
+	tests/distributions/ceph \
 	tests/distributions/engines \
 	tests/distributions/engines-inside \
 	tests/distributions/make-root \

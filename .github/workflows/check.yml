@@ -84,21 +84,71 @@ jobs:
             _build/clang/tests/fuzz/*.crash-*
             _build/clang/tests/fuzz/*.log
 
+  # Virtual machines need x86_64, so "check" skips those stages here.
+  arm:
+    runs-on: ubuntu-24.04-arm
+    timeout-minutes: 60
+    container:
+      image: debian:12
+      options: --privileged --init
+    steps:
+      - name: Let ordinary users use their user namespaces
+        run: |
+          knob=/proc/sys/kernel/apparmor_restrict_unprivileged_userns
+          [ ! -e "$knob" ] || echo 0 >"$knob"
+      - uses: actions/checkout@v5
+      - run: ./quickstart demo --hosts 2
+      - run: ./quickstart check
+      - if: failure()
+        uses: actions/upload-artifact@v6
+        with:
+          name: log-arm
+          path: _build/log/*.log
+
   artifacts:
-    runs-on: ubuntu-latest
+    strategy:
+      matrix:
+        include:
+          - {machine: x86_64, runner: ubuntu-latest}
+          - {machine: aarch64, runner: ubuntu-24.04-arm}
+    runs-on: ${{ matrix.runner }}
     container: debian:12
     steps:
       - uses: actions/checkout@v5
       - run: |
           ./quickstart build
-          apt-get install -y patchelf python3-sphinx
-          apt-get build-dep -y --no-install-recommends .
-          make -C _build/gcc html-docs archive
+          apt-get install -y patchelf
+          make -C _build/gcc archive
           mkdir /out
-          cp -r _build/gcc/Documentation/html _build/gcc/*.tar.gz /out
+          cp _build/gcc/*.tar.gz /out
+      - if: matrix.machine == 'x86_64'
+        run: |
+          apt-get install -y python3-sphinx
+          apt-get build-dep -y --no-install-recommends .
+          make -C _build/gcc html-docs
+          cp -r _build/gcc/Documentation/html /out
           dpkg-buildpackage -b -us -uc
           cp ../*.deb /out
       - uses: actions/upload-artifact@v6
         with:
-          name: ovs-pvrdma
+          name: ovs-pvrdma-${{ matrix.machine }}
           path: /out
+
+  release:
+    if: startsWith(github.ref, 'refs/tags/v')
+    needs: [stage, arm, artifacts]
+    runs-on: ubuntu-latest
+    permissions:
+      contents: write
+    env:
+      GH_TOKEN: ${{ github.token }}
+      GH_REPO: ${{ github.repository }}
+    steps:
+      - uses: actions/download-artifact@v6
+        with:
+          pattern: ovs-pvrdma-*
+          merge-multiple: true
+      - run: |
+          gh release view "$GITHUB_REF_NAME" \
+              || gh release create "$GITHUB_REF_NAME" --verify-tag --notes 'See NEWS.'
+          gh release upload --clobber "$GITHUB_REF_NAME" ./*.tar.gz

@@ -15,7 +15,7 @@ import platform
 import shutil
 import time
 from pathlib import Path
-from typing import Callable, Sequence
+from typing import Callable, Optional, Sequence
 
 from . import Failure, Unavailable, find_tool, output, step
 
@@ -109,7 +109,8 @@ class Apt:
     It needs no root and leaves the machine's lists and packages alone.  It
     checks signatures and dates, whatever the machine's apt.conf says."""
 
-    def __init__(self, state: Path, suites: Sequence[str]) -> None:
+    def __init__(self, state: Path, suites: Sequence[str],
+                 architecture: Optional[str] = None) -> None:
         if not KEYRING.exists():
             raise Unavailable(f'{KEYRING} is missing: install the package '
                               'debian-archive-keyring')
@@ -139,6 +140,9 @@ class Apt:
             'Acquire::Check-Valid-Until=true', 'Acquire::Check-Date=true',
             'Acquire::AllowInsecureRepositories=false',
             'APT::Get::AllowUnauthenticated=false')]
+        if architecture:
+            self.options += [f'-oAPT::Architecture={architecture}',
+                             f'-oAPT::Architectures={architecture}']
         self.get('update', '--error-on=any')
 
     def get(self, *words: str) -> None:

@@ -259,7 +259,7 @@ def require(tools: dict[str, str]) -> None:
     packages to their programs."""
     if platform.machine() != 'x86_64':
         raise Unavailable('the machines are x86_64, this one is '
-                          + platform.machine())
+                          + platform.machine() + '; only processes run here')
     missing = [package for package, names in tools.items()
                if not all(shutil.which(name, path=PATH)
                           for name in names.split())]

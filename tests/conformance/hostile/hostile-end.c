@@ -7,12 +7,14 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <unistd.h>
 
+#include "base/pages.h"
 #include "conformance/verbs/ud.h"
 #include "ud/mcast.h"
 #include "verbs/device-private.h"
 
-#define PAGE 4096u
+#define PAGE ((size_t) getpagesize())
 #define GUARD 0xa6
 #define GUARD_SIZE (2 * PAGE)
 #define EDGE 64u                /* Of a page, that a guard has of it. */
@@ -36,7 +38,8 @@ area_at(const struct hostile_end *end, unsigned int i)
 static bool
 map_areas(struct hostile_end *end)
 {
-    size_t used = N_AREAS * (HOSTILE_AREA + GUARD_SIZE) + GUARD_SIZE;
+    size_t used = pages_round_up(N_AREAS * (HOSTILE_AREA + GUARD_SIZE)
+                                 + GUARD_SIZE);
 
     end->map_size = used + 2 * PAGE;
     end->map = mmap(NULL, end->map_size, PROT_NONE,

@@ -19,8 +19,9 @@
 #include <stdint.h>
 #include <sys/mman.h>
 #include <sys/types.h>
+#include <unistd.h>
 
-#define PAGE ((size_t) 4096)
+#define PAGE ((size_t) getpagesize())
 #define MIB ((size_t) 1 << 20)
 #define N_QPS 16
 #define READ_WRITE (PROT_READ | PROT_WRITE)

@@ -17,6 +17,8 @@
 #include "unit/test-core.h"
 #include "wire/chan-shm.h"
 
+#define PAGE ((size_t) getpagesize())
+
 static struct chan_shm *shm;    /* The peer's own view. */
 static struct transport_lane *lanes[2];
 static uint8_t *buf;            /* Exactly CHAN_MAX_SEGMENT bytes. */
@@ -38,9 +40,9 @@ set_up(void)
                shm_fd, 0);
     for (unsigned int i = 0; i < 2; i++) {
         /* A page that cannot be touched on each side. */
-        uint8_t *p = mmap(NULL, CHAN_SHM_SIZE + 2 * 4096, PROT_NONE,
+        uint8_t *p = mmap(NULL, CHAN_SHM_SIZE + 2 * PAGE, PROT_NONE,
                           MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
-        vas[i] = p + 4096;
+        vas[i] = p + PAGE;
         if (memcpy_lane_open(shm_fd, CHAN_SHM_SIZE, i, 0, doorbell[i],
                              vas[i], &lanes[i])) {
             return -1;
@@ -54,7 +56,7 @@ tear_down(void)
 {
     for (int i = 0; i < 2; i++) {
         lanes[i]->ops->close(lanes[i]);
-        munmap(vas[i] - 4096, CHAN_SHM_SIZE + 2 * 4096);
+        munmap(vas[i] - PAGE, CHAN_SHM_SIZE + 2 * PAGE);
     }
     munmap(shm, CHAN_SHM_SIZE);
     close(shm_fd);
