@@ -137,7 +137,8 @@ test_sleep_rings_as_soon_again(void)
     REQUIRE(conf_roundtrip(&p));
     struct lane *a = atomic_load(&p.qa->lane), *b = atomic_load(&p.qb->lane);
     REQUIRE(!conf_recv(p.qb, 1, p.b->buf, 8));
-    spin_lock(&b->lock);                /* It reads nothing. */
+    spin_lock(&b->lock);                /* It reads nothing... */
+    b->transport->ops->set_asleep(b->transport, false); /* ...nor asks. */
     int error = conf_send(p.qa, 2, p.a->buf, 8);
     spin_lock(&a->lock);
     a->stuck_ns = 0;
