@@ -4,6 +4,7 @@
 #include "base/id-table.h"
 
 #include <errno.h>
+#include <stdlib.h>
 
 #include "base/pages.h"
 
@@ -24,6 +25,17 @@ id_table_init(struct id_table *table)
         table->empty[i] = NULL;
     }
     table->n_emptied = 0;
+    table->is_sparse = false;
+}
+
+/* For a table that only id_table_add_at() fills, and whose indexes go round.
+ * Its memory is not on the heap, so leak checkers do not follow its
+ * pointers. */
+void
+id_table_init_sparse(struct id_table *table)
+{
+    id_table_init(table);
+    table->is_sparse = true;
 }
 
 /* Frees the table; not the objects in it. */
@@ -31,7 +43,13 @@ void
 id_table_uninit(struct id_table *table)
 {
     for (uint32_t i = 0; i < ID_TABLE_N_PAGES; i++) {
-        pages_unmap(atomic_load(&table->pages[i]), PAGE_BYTES);
+        struct id_table_entry *page = atomic_load(&table->pages[i]);
+
+        if (table->is_sparse) {
+            pages_unmap(page, PAGE_BYTES);
+        } else {
+            free(page);
+        }
     }
 }
 
@@ -43,7 +61,8 @@ get_entry(struct id_table *table, uint32_t index)
     struct id_table_entry *page = atomic_load(pagep);
 
     if (!page) {
-        page = pages_map(PAGE_BYTES);
+        page = table->is_sparse ? pages_map(PAGE_BYTES)
+                                : calloc(ID_TABLE_PAGE_SIZE, sizeof *page);
         if (!page) {
             return NULL;
         }
@@ -210,7 +229,7 @@ note_empty(struct id_table *table, struct id_table_entry *entries, size_t n)
     *oldest = entries;
 }
 
-/* As id_table_remove(), for a table that only id_table_add_at() fills. */
+/* As id_table_remove(), for a sparse table. */
 bool
 id_table_remove_at(struct id_table *table, uint32_t index)
 {

@@ -12,8 +12,8 @@
  * one is not used again soon.  Keys, or bare indexes, can also be chosen
  * elsewhere, in the same table.
  *
- * Bare indexes may go round all 2^24.  id_table_remove_at() therefore frees
- * the memory of entries that have long been empty.
+ * In a sparse table bare indexes go round all 2^24.  id_table_remove_at()
+ * therefore frees the memory of entries that have long been empty.
  *
  *     table -> pages[index >> 12] -> entries[index & 0xfff] -> object
  *
@@ -50,9 +50,11 @@ struct id_table {
     uint32_t next_new;          /* Lowest index never used. */
     struct id_table_entry *empty[ID_TABLE_N_EMPTY];     /* A ring of those. */
     uint32_t n_emptied;         /* Pages put into that ring, free-running. */
+    bool is_sparse;
 };
 
 void id_table_init(struct id_table *);
+void id_table_init_sparse(struct id_table *);
 void id_table_uninit(struct id_table *);
 int id_table_add(struct id_table *, void *object, uint32_t *keyp);
 int id_table_add_at(struct id_table *, uint32_t index, void *object);

@@ -411,7 +411,7 @@ device_init(struct device *device, const struct engine *const engines[],
     spin_init(&device->refusals_lock);
     spin_init(&device->keys_lock);
     id_table_init(&device->keys);
-    id_table_init(&device->qps);
+    id_table_init_sparse(&device->qps);
     device->kick_fd = high_fd_move(eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK));
     if (device->kick_fd >= 0) {
         device->epoll_fd = high_fd_move(epoll_create1(EPOLL_CLOEXEC));

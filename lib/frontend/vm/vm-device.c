@@ -149,7 +149,7 @@ create(const struct vm_config *config, struct vm_device **devp)
     dev->succession.client_fd = dev->succession.nic_fd = -1;
     dev->carrier.fd = dev->carrier.pipe.fd = dev->msix.qtest.fd = -1;
     pthread_mutex_init(&dev->misc_lock, NULL);
-    id_table_init(&dev->qps_by_qpn);
+    id_table_init_sparse(&dev->qps_by_qpn);
     interrupt_init(&dev->interrupts);
     pci_init(dev);
     vm_roce_init(&dev->roce);

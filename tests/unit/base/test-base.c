@@ -127,7 +127,7 @@ test_id_table_forgets_past_indexes(void)
     enum { WAVE = 1000, N_WAVES = 500, STAYS = 100 };
     static int object;
 
-    id_table_init(&table);
+    id_table_init_sparse(&table);
     for (uint32_t wave = 0; wave < N_WAVES; wave++) {
         uint32_t first = 1 + wave * WAVE;
 
