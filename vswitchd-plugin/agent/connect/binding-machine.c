@@ -322,8 +322,8 @@ handle_bind(struct binding *b, const struct binding_peer *p,
     }
 
     /* The driver has missed that this QP is bound to another channel. */
-    return b->state == BINDING_BOUND ? BINDING_DECLINE | BINDING_SEND_REQUEST
-                                     : BINDING_DECLINE;
+    return b->state == BINDING_BOUND && e->channel.is_usable
+           ? BINDING_DECLINE | BINDING_SEND_REQUEST : BINDING_DECLINE;
 }
 
 static unsigned int
