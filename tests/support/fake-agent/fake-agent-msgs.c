@@ -516,6 +516,7 @@ unbind_peer(struct fake_agent *agent, const struct fake_wish *w, bool waits)
             && agent->streams != FAKE_ROCE) {
             peer->bound = false;
             peer->channel = 0;
+            peer->is_held = waits;
             if (waits) {
                 send_bound(peer, false);
             }
@@ -542,12 +543,15 @@ handle_connect(struct fake_agent *agent, struct fake_session *s,
         }
         w->arrived = msg->channel == w->channel;
         return;
+    } else if (w && w->is_held && msg->channel) {
+        return;                 /* Its arrival has crossed the hold. */
     }
     if (!w) {
         w = calloc(1, sizeof *w);
         w->session = s;
         list_push_back(&s->wishes, &w->node);
     }
+    w->is_held = false;
     w->msg = *msg;
     w->msg.binding = agent->no_bindings ? 0 : msg->binding;
     if (msg->channel) {

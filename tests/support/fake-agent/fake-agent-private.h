@@ -40,6 +40,8 @@ struct fake_wish {
     uint8_t path;               /* enum port_path; with 'bound'. */
     uint8_t peer_binding;       /* The peer's number; with 'bound'. */
     bool arrived;               /* It said that it is on 'channel'. */
+    bool is_held;               /* It was told to wait for its peer, and has
+                                 * not asked since. */
 };
 
 /* What a session has to do with a multicast group. */
