@@ -25,7 +25,7 @@ get_resident(const struct qp *qp)
     static unsigned char pages[CHAN_SHM_SIZE / (4 * KIB)];
     size_t page_size = pages_round_up(1), size = 0;
 
-    CU_ASSERT(!mincore(qp_lane(qp)->va, CHAN_SHM_SIZE, pages));
+    CU_ASSERT(!mincore(qp_lane(qp)->ring->shm, CHAN_SHM_SIZE, pages));
     for (size_t i = 0; i < CHAN_SHM_SIZE / page_size; i++) {
         size += pages[i] & 1 ? page_size : 0;
     }

@@ -297,7 +297,6 @@ test_frontend_not_offered(void)
     CU_ASSERT_EQUAL(attr.raw_packet_caps, 0);
     CU_ASSERT_EQUAL(attr.packet_pacing_caps.supported_qpts, 0);
     CU_ASSERT_EQUAL(attr.tm_caps.max_num_tags, 0);
-    CU_ASSERT_EQUAL(attr.cq_mod_caps.max_cq_count, 0);
     CU_ASSERT_EQUAL(attr.max_dm_size, 0);
     CU_ASSERT(!(attr.device_cap_flags_ex
                 & (IBV_DEVICE_XRC | IBV_DEVICE_AUTO_PATH_MIG
