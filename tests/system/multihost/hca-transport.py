@@ -167,9 +167,14 @@ def test_full_table():
 
 
 def test_readme():
-    """Types the README's commands.  Only the numbers may differ."""
+    """Types the README's commands.  The README shortens their output, and only
+    the numbers may differ."""
     def shape(text):
         return re.sub(r'0x\w+|\d+|-+', '#', text).split()
+
+    def prints(command, shown):
+        words = iter(shape(on('h1', 'sh', '-c', command)))
+        return all(word in words for word in shape(shown))
 
     readme = Path(__file__).parents[3].joinpath('README.rst').read_text()
     steps = re.findall(r'^    # ((?:.*\\\n)*.*)\n((?:    [^#].*\n)*)', readme,
@@ -184,8 +189,7 @@ def test_readme():
     with start('read-4k-1x1') as load:
         wait_path(load, 'hca')
         for command, shown in steps:
-            wait_for(command, lambda: not shown or shape(shown)
-                     == shape(on('h1', 'sh', '-c', command)))
+            wait_for(command, lambda: not shown or prints(command, shown))
 
 
 def test_changes():
