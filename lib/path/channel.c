@@ -365,7 +365,6 @@ bind_qp(struct device *device, struct qp *qp, struct lane *lane)
     if (!error) {
         lane_remove_qp(limbo, qp);
         qp->bound = QP_BOUND;
-        qp->travels = false;
         qp_rc(qp)->mourned = false;
         qp_rc(qp)->missed_ns = 0;
         qp_rc(qp)->n_in_vain = 0;
@@ -377,6 +376,8 @@ bind_qp(struct device *device, struct qp *qp, struct lane *lane)
         atomic_store(&qp->lane, lane);
         atomic_store(&qp->awaited_psn, QP_NO_PSN);
         flow_bind(qp);
+        qp_move_resume(qp, now_ns);
+        qp->travels = false;
         requester_run(qp, NULL);
     }
     lane_unlock(lane);

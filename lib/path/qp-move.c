@@ -335,6 +335,17 @@ run_asked(struct qp *qp, struct lane *lane, uint64_t now_ns)
     }
 }
 
+/* The peer's last question to 'qp' is answered by AGREE on 'lane'. */
+static void
+note_agreement(struct qp *qp, const struct lane *lane)
+{
+    struct qp_move *move = qp_move(qp);
+
+    move->answer = CHAN_OP_MOVE_AGREE;
+    move->agreed_channel = lane->owner->serial;
+    move->agreed_lane = lane->number;
+}
+
 /* Agrees as soon as nothing is outstanding. */
 static void
 run_yield(struct qp *qp, struct lane *lane, uint64_t now_ns)
@@ -354,9 +365,7 @@ run_yield(struct qp *qp, struct lane *lane, uint64_t now_ns)
             }
         }
         if (!error) {
-            move->answer = CHAN_OP_MOVE_AGREE;
-            move->agreed_channel = lane->owner->serial;
-            move->agreed_lane = lane->number;
+            note_agreement(qp, lane);
             change_lane(qp, lane, target);
             arrive(qp, lane);
         }
@@ -493,6 +502,13 @@ handle_ask(struct lane *lane, const struct lane_told *told, uint64_t now_ns)
     move->asked = true;
     move->answer = 0;
     move->peer_seq = msg->seq;
+    if (!here && move->state == QP_MOVE_NONE
+        && find_target(qp, lane, msg) == qp_lane(qp)) {
+        note_agreement(qp, lane);
+        say(lane, CHAN_OP_MOVE_AGREE, qp,
+            (struct chan_move) { .seq = msg->seq });
+        return;
+    }
     unsigned int reason = here ? check_ask(qp, lane, msg) : CHAN_MOVE_BUSY;
     if (!reason && begin(qp, QP_MOVE_YIELD,
                          find_target(qp, lane, msg), now_ns)) {
@@ -543,6 +559,20 @@ handle_answer(struct lane *lane, const struct lane_told *told)
         release(qp);
         failure_record(qp, WC_WR_FLUSH_ERR, FAILURE_MOVE);
         qp_set_error(qp, NULL);
+    }
+}
+
+/* Begins the move of 'qp' again that was cut short, if any.  'qp' has just
+ * been bound, and has sent nothing since.  The mutex and its lane are held. */
+void
+qp_move_resume(struct qp *qp, uint64_t now_ns)
+{
+    const struct channel *channel = qp_lane(qp)->owner;
+    uint8_t number = qp_move(qp)->unfinished_lane;
+
+    qp_move(qp)->unfinished_lane = 0;
+    if (number && qp->travels && channel && channel->lanes[number]) {
+        begin(qp, QP_MOVE_DRAIN, channel->lanes[number], now_ns);
     }
 }
 
@@ -681,6 +711,8 @@ qp_move_end(struct qp *qp)
     spin_lock(&lane->lock);
     if (move->state == QP_MOVE_YIELD) {
         decline(qp, lane, CHAN_MOVE_NO_QP);
+    } else if (move->target && move->target->owner == lane->owner) {
+        move->unfinished_lane = move->target->number;
     }
     if (move->state != QP_MOVE_NONE) {
         release(qp);

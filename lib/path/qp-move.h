@@ -40,6 +40,9 @@
  *   other's question counts as not asked.
  * - An answer is final: a question that comes again is answered as before.
  *   So an old lane that is a stream may break at any time.
+ * - An asker that the agent takes off the channel may be bound to it again,
+ *   with its question still under way.  So it asks for that lane again before
+ *   it sends anything, and a peer that is there already agrees.
  * - Holding stops between two segments, not between two WQEs: what is sent
  *   of a long message stays where it is, and the rest follows on the new
  *   lane.
@@ -99,6 +102,8 @@ struct qp_move {
                                  * yet, for want of room. */
     uint32_t n_heard;           /* ASKED: the lane's at the last question. */
     uint8_t agreed_lane;        /* The number of the last AGREE's lane. */
+    uint8_t unfinished_lane;    /* The target of a move within a channel that
+                                 * qp_move_end() has cut short; 0: none. */
     uintptr_t agreed_channel;   /* The serial number of its channel. */
 };
 
@@ -106,6 +111,7 @@ ROOM_ACCESSOR(qp_move, struct qp_move, struct qp, move_room)
 
 int qp_move_start(struct qp *, unsigned int lane_number, uint64_t now_ns);
 int qp_move_to(struct qp *, struct lane *target, uint64_t now_ns);
+void qp_move_resume(struct qp *, uint64_t now_ns);
 void qp_move_bound(struct qp *, uint64_t now_ns);
 void qp_move_repeat_agreements(struct lane *);
 void qp_move_run(struct device *, uint64_t now_ns);

@@ -9,6 +9,7 @@
 #include <unistd.h>
 
 #include "conformance/harness/conf.h"
+#include "path/channel.h"
 #include "path/qp-move.h"
 #include "progress/progress.h"
 #include "transport/transport-provider.h"
@@ -472,12 +473,53 @@ test_move_peer_killed(void)
     }
 }
 
+/* Makes 'qp' wait for its peer, and binds it to the same channel again.  The
+ * agent does that if the peer's agent has restarted during a migration. */
+static void
+hold_and_bind(struct qp *qp)
+{
+    struct port_msg_bound msg = { .qpn = qp->qpn, .peer_qpn = qp->peer_qpn,
+                                  .peer_binding = qp->binding.peer };
+
+    pthread_mutex_lock(&qp->device->mutex);
+    uint32_t channel = qp_lane(qp)->owner->id;
+    channel_handle_bound(qp->device, &msg);
+    msg.channel = channel;
+    channel_handle_bound(qp->device, &msg);
+    pthread_mutex_unlock(&qp->device->mutex);
+}
+
+/* The other end reads the question only when the asker is bound again. */
+static void
+test_move_asker_bound_again(void)
+{
+    struct conf_pair p;
+
+    REQUIRE(conf_open_wide(&p, NULL) && conf_moved(&p, 0));
+
+    struct lane *unread = qp_lane(p.qb);
+    spin_lock(&unread->lock);
+    int error = conf_move(p.qa, 1);
+    unsigned int n_asked = conf_count_arriving(p.qa);
+    hold_and_bind(p.qa);
+    spin_unlock(&unread->lock);
+    REQUIRE(!error && n_asked == 1);
+
+    uint64_t deadline = clock_now_ns() + conf_ms(1000) * CLOCK_NS_PER_MS;
+    while (conf_lane(p.qb) != 1) {
+        REQUIRE(clock_now_ns() < deadline);
+        conf_pump();
+    }
+    REQUIRE(conf_roundtrip(&p) && conf_lane(p.qa) == conf_lane(p.qb));
+}
+
 const struct conf_case move_trouble_cases[] = {
     CASE(test_move_asker_destroyed, ON_DUMMY),
     CASE(test_move_asker_destroyed_when_heard, ON_DUMMY),
     CASE(test_move_asker_reset, ON_DUMMY),
     CASE(test_move_asker_reset_when_heard, ON_DUMMY),
     CASE(test_move_asker_fails, ON_DUMMY),
+    CASE(test_move_asker_bound_again, NOT_LOSSY),
     CASE(test_move_not_drained, NOT_LOSSY),
     CASE(test_move_other_destroyed, NOT_LOSSY),
     CASE(test_move_other_reset, NOT_LOSSY),
