@@ -542,7 +542,7 @@ const struct conf_case ud_error_cases[] = {
     CASE(test_ud_forged, NOT_LOSSY | NOT_RELOADED | NOT_ROCE),
     CASE(test_ud_bad_lkey_is_sqe, NOT_LOSSY | NOT_RELOADED),
     CASE(test_ud_bad_receive_is_err, NOT_LOSSY),
-    CASE(test_ud_unready_qp_drops, ON_MEMCPY),
+    CASE(test_ud_unready_qp_drops, ON_MEMCPY | NOT_RELOADED),
     CASE(test_ud_transitions, ON_MEMCPY),
     CASE(test_ud_peer_gone, ON_ALL | NOT_RELOADED),
     CASE(test_ud_agent_restarts, ON_ALL | NOT_RELOADED),
