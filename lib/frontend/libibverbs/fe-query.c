@@ -383,7 +383,7 @@ _ibv_query_gid_ex(struct ibv_context *context, uint32_t port_num,
 }
 
 /* Returns the number of entries, or a negative errno value: EINVAL if there
- * are more. */
+ * are more.  A repeated last entry is left out if it does not fit. */
 FE_EXPORT ssize_t
 _ibv_query_gid_table(struct ibv_context *context,
                      struct ibv_gid_entry *entries, size_t max_entries,
@@ -404,8 +404,11 @@ _ibv_query_gid_table(struct ibv_context *context,
                                   sizeof entry);
 
         if (!error && (size_t) n == max_entries) {
-            return -fe_explain(context, EINVAL, "ibv_query_gid_table: the "
-                               "port has more GIDs than max_entries");
+            struct device_attr attr;
+
+            return fe_resolve_gid(context, i, &attr) != i ? n
+                   : -fe_explain(context, EINVAL, "ibv_query_gid_table: the "
+                                 "port has more GIDs than max_entries");
         } else if (!error) {
             copy_sized((char *) entries + n++ * entry_size, entry_size,
                        &entry, sizeof entry);

@@ -173,6 +173,7 @@ test_frontend_query_gid(void)
     CU_ASSERT_EQUAL(entries[1].gid_index, 1);
     CU_ASSERT_EQUAL(entries[2].gid_index, 3);
     CU_ASSERT(!memcmp(&entries[2].gid, &entries[1].gid, sizeof gid));
+    CU_ASSERT_EQUAL(ibv_query_gid_table(context, entries, 2, 0), 2);
     CU_ASSERT_EQUAL(ibv_query_gid_table(context, entries, 1, 0), -EINVAL);
     CU_ASSERT_EQUAL(ibv_query_pkey(context, 1, 0, &pkey), 0);
     CU_ASSERT_EQUAL(pkey, 0xffff);
