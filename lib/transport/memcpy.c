@@ -98,7 +98,7 @@ may_lie_unread(struct ring_end *lane, uint32_t peer_asleep)
         return false;
     }
     read_consumed(lane);
-    return n_used(lane) <= 1;
+    return !lane->has_spared_bell || n_used(lane) <= 1;
 }
 
 /* Rings the peer, which has asked for it. */
@@ -108,7 +108,8 @@ ring_wake(struct ring_end *lane)
     _Atomic uint32_t *word = &lane->tx->asleep;
     uint32_t peer_asleep = atomic_load_explicit(word, memory_order_relaxed);
 
-    if (may_lie_unread(lane, peer_asleep)) {
+    lane->has_spared_bell = may_lie_unread(lane, peer_asleep);
+    if (lane->has_spared_bell) {
         lane->rung_at = tx_head(lane);
         return;
     }

@@ -42,6 +42,7 @@ struct ring_end {
     uint32_t pool_head;         /* Granules taken. */
     uint32_t pool_consumed;     /* Granules known to be consumed. */
     uint32_t rung_at;           /* Slots written at the last doorbell. */
+    bool has_spared_bell;       /* For an ACK, since the last doorbell. */
     bool has_used_excess;       /* Since the last trim(). */
 
     /* Consumer. */

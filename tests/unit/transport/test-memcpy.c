@@ -259,10 +259,31 @@ test_memcpy_refuses_wrong_size(void)
     CU_ASSERT_PTR_NULL(lane);
 }
 
+/* The request before the ACK may be unconsumed, since it has had a doorbell.
+ * That is usual if both ends share a processor. */
+static void
+test_memcpy_one_ack_spares_a_doorbell(void)
+{
+    _Atomic uint32_t *asleep = &shm->dir[0].asleep;
+
+    *asleep = 2 | CHAN_ASLEEP_NO_ACKS;
+    CU_ASSERT(!send_to_1(CHAN_OP_SEND, 3, 8, 0));
+    CU_ASSERT_EQUAL(*asleep, 1 | CHAN_ASLEEP_NO_ACKS);
+
+    lanes[0]->sends_idle_acks = true;
+    CU_ASSERT(!send_to_1(CHAN_OP_ACK, 3, 0, 0));
+    CU_ASSERT_EQUAL(*asleep, 1 | CHAN_ASLEEP_NO_ACKS);
+    CU_ASSERT(!send_to_1(CHAN_OP_ACK, 3, 0, 0));
+    CU_ASSERT_EQUAL(*asleep, 0);
+}
+
 void
 test_add_memcpy(void)
 {
-    CU_pSuite suite = CU_add_suite("memcpy", set_up, tear_down);
+    CU_pSuite suite = CU_add_suite("memcpy-doorbells", set_up, tear_down);
+    CU_ADD_TEST(suite, test_memcpy_one_ack_spares_a_doorbell);
+
+    suite = CU_add_suite("memcpy", set_up, tear_down);
     CU_ADD_TEST(suite, test_memcpy_refuses_wrong_size);
     CU_ADD_TEST(suite, test_memcpy_end_of_pool);
     CU_ADD_TEST(suite, test_memcpy_honest_peer);
