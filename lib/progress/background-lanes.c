@@ -20,9 +20,6 @@
 
 #define SERVE_NS (1 * CLOCK_NS_PER_MS)
 
-/* How often we look whether a stream is silent, see lane-stream.c. */
-#define STREAM_CHECK_MS 50
-
 /* A QP that heard nothing for so long, although it has requests under way
  * that the peer has consumed, sends them again, where messages get lost. */
 #define REPLAY_NS (200 * CLOCK_NS_PER_MS)
@@ -69,7 +66,8 @@ needs_tick(const struct lane *lane)
 
     return lane->unknown || lane->n_waiting || lane->may_lose
            || (!stuck && (lane->n_missing || !list_is_empty(&lane->turns)
-                          || !list_is_empty(&lane->ack_list)));
+                          || (!list_is_empty(&lane->ack_list)
+                              && !lane_peer_is_patient(lane))));
 }
 
 /* Returns true if 'lane', which is held, is a stream that needs no visit:
@@ -81,7 +79,8 @@ is_quiet(const struct lane *lane)
     const struct transport_lane *t = lane->transport;
 
     return t && t->quiet && lane->stream.listed && lane->stream.armed
-           && !lane_stream_is_over(lane) && !t->unsent && !needs_tick(lane);
+           && !lane_stream_is_over(lane) && !t->unsent && !needs_tick(lane)
+           && list_is_empty(&lane->ack_list);
 }
 
 /* From now on it may be this thread that holds 'lane': see spread.h. */
@@ -310,7 +309,8 @@ lane_timeout_ms(const struct lane *lane, bool tick, uint64_t now)
         return lane->stream.watched ? LANE_PACKETS_TICK_MS : INT_MAX;
     } else if (lane->stream.fd >= 0) {
         return lane->stream.watched || lane->transport->wants_looks
-               ? STREAM_CHECK_MS : INT_MAX;
+               || lane_peer_is_patient(lane)
+               ? BACKGROUND_STREAM_CHECK_MS : INT_MAX;
     }
     /* What lies unread is looked at again when it is time to ring. */
     return lane->stuck_ns

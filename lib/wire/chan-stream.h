@@ -28,6 +28,11 @@
  * soon as there is room, so a receiver that sleeps need not be woken for each
  * packet.  A hint, 0 where in doubt.
  *
+ * A message with at most CHAN_STREAM_SHORT bytes of payload has no such hint.
+ * There CHAN_STREAM_PATIENT says that its sender waits for no ACK of a request
+ * without CHAN_ACK_REQ, until it sends a message without that bit.  Libraries
+ * up to 0.7.0 neither set nor read it.
+ *
  * In a message with payload, bit 63 of w1, CHAN_STREAM_ASK, is ignored.  With
  * it, libraries before 0.7.0 ask for a RECEIPT, for which they do not wait.
  * They send one only when asked.
@@ -62,6 +67,9 @@
 #define CHAN_STREAM_MORE_AT 11
 
 #define CHAN_STREAM_ASK (UINT64_C(1) << 63)
+
+#define CHAN_STREAM_SHORT 4096
+#define CHAN_STREAM_PATIENT (UINT64_C(1) << 24)
 
 /* Returns how many bytes follow a message with 'w1' at least. */
 static inline uint32_t

@@ -2,7 +2,7 @@
  * Copyright (c) 2026 The ovs-pvrdma authors.
  */
 
-/* What a lane of shared memory costs while it is quiet, idle or dead. */
+/* What a lane costs while it is quiet, idle or dead. */
 
 #include <sys/mman.h>
 #include <unistd.h>
@@ -10,6 +10,7 @@
 #include "base/pages.h"
 #include "conformance/harness/conf-mw.h"
 #include "verbs/device-private.h"
+#include "verbs/sq.h"
 #include "wire/chan-shm.h"
 
 #define KIB ((size_t) 1024)
@@ -180,6 +181,32 @@ test_idle_ack_lets_a_bad_request_fail(void)
     REQUIRE(conf_expect(p.a, 3, WC_LOC_PROT_ERR));
 }
 
+static bool
+peer_ignores_acks(struct qp *qp)
+{
+    qp_lock(qp);
+    bool ignores = qp_lane(qp)->transport->peer_ignores_acks;
+    qp_unlock_idle(qp);
+    return ignores;
+}
+
+/* On a stream the target holds such an ACK back, so it has to be told. */
+static void
+test_idle_ack_is_asked_for(void)
+{
+    struct conf_pair p;
+
+    REQUIRE(post_unsignaled(&p) && peer_ignores_acks(p.qb));
+    qp_lock(p.qa);
+    sq_await_acks(p.qa);
+    qp_unlock_idle(p.qa);
+    CONF_WHILE (conf_ms(2000), peer_ignores_acks(p.qb)) {
+        usleep(1000);
+    }
+    REQUIRE(!peer_ignores_acks(p.qb));
+    REQUIRE(conf_roundtrip(&p) && !peer_ignores_acks(p.qb));
+}
+
 /* More requests than the ring has room for ACKs, each after the last ACK. */
 static void
 test_idle_acks_do_not_fill_the_ring(void)
@@ -243,9 +270,14 @@ const struct conf_case idle_cases[] = {
     CASE(test_idle_single_messages_touch_few_pages, ON_MEMCPY | NOT_DIRECT),
     CASE(test_idle_lane_frees_its_pool, ON_MEMCPY | NOT_DIRECT),
     CASE(test_idle_ack_ends_a_drain, ON_MEMCPY),
+    CASE(test_idle_ack_ends_a_drain, ON_TCP),
     CASE(test_idle_acks_empty_a_send_queue, ON_MEMCPY),
+    CASE(test_idle_acks_empty_a_send_queue, ON_TCP),
     CASE(test_idle_ack_lets_a_local_request_complete, ON_MEMCPY),
+    CASE(test_idle_ack_lets_a_local_request_complete, ON_TCP),
     CASE(test_idle_ack_lets_a_bad_request_fail, ON_MEMCPY),
+    CASE(test_idle_ack_lets_a_bad_request_fail, ON_TCP),
+    CASE(test_idle_ack_is_asked_for, ON_TCP),
     CASE(test_idle_acks_do_not_fill_the_ring, ON_MEMCPY | NOT_DIRECT),
     CASE(test_idle_dead_lanes_are_not_visited, ON_MEMCPY),
     { 0 },
