@@ -202,14 +202,16 @@ take_step(struct conf_vm *vm)
     refresh(vm, N_RECENT);
 }
 
-/* Might a datagram for 'vm' be in the router, now that it has sent or got a
- * message?  A reload would rightly lose that. */
+/* Might a datagram for 'vm' be in the router or in an adapter, now that it has
+ * sent or got a message?  A reload would rightly lose that. */
 static bool
 may_lose_datagram(const struct conf_vm *vm)
 {
+    bool has_fabric = conf_mode->streams == FAKE_ROCE
+                      || conf_mode->streams == FAKE_TRANSPORT;
+
     for (const struct conf_vm_object *o = vm->objects;
-         o && conf_mode->reloads && conf_mode->streams == FAKE_ROCE;
-         o = o->next) {
+         o && conf_mode->reloads && has_fabric; o = o->next) {
         if (o->kind == KIND_QP && o->stand_in.type == QP_UD) {
             return true;
         }
