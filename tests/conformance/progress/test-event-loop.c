@@ -562,6 +562,24 @@ poll_in_handler(int number)
                  && poll(&(struct pollfd) { fds[0], POLLIN, 0 }, 1, 1) >= 0;
 }
 
+/* Waits until end 0 can post a request without a further acknowledgement. */
+static void
+await_room(void)
+{
+    struct qp *qp = fe_qp(pairs[0].qp[0])->core;
+
+    for (int ms = 0; ms < LONG_MS; ms++) {
+        qp_lock(qp);
+        bool is_full = qp->sq.head - qp->sq.tail >= qp->sq.wq.max_wr;
+        qp_unlock_idle(qp);
+        if (!is_full) {
+            return;
+        }
+        usleep(1000);
+    }
+    CU_FAIL_FATAL("no acknowledgement");
+}
+
 /* The signal comes within a verb, after each event and before the loop's next
  * wait.  Serving there would wait for the locks that the verb holds. */
 static void
@@ -576,6 +594,7 @@ test_loop_in_a_repeating_handler_takes_no_lock(void)
     for (int i = 0; i < 20; i++) {
         struct spinlock *lock = i < 10 ? &get_lane()->lock : &cq->lock;
 
+        await_room();           /* No ACK leaves while 'lock' is held. */
         deferral_reset(&get_lane()->deferral);
         spin_lock(lock);
         send_to(1, 0);
