@@ -29,6 +29,10 @@ MEMCPY, NEAR_TCP, FAR_TCP, HCA = 'h1p2', 'h1p4', 'h2p1', 'h2p2'
 
 # More than a socket holds and a session may have of its own.
 N = 50000 if os.environ.get('PVRDMA_FULL') == 'yes' else 5000
+
+# An agent reads no request while its answers wait for room, and another host's
+# may come at any time.  So many requests leave a socket writable meanwhile.
+BATCH = 20
 MAX_FDS = 1024 + 100            # Half of a port's pool, and the sessions' own.
 TRAVELS, UD = 1, 4
 GROUP = pm.gid_of('ff0e::1')
@@ -105,7 +109,7 @@ def repeat(request):
     def flood(peer):
         for n in range(N):
             request(peer, n)
-            if not n % 50:
+            if not n % BATCH:
                 peer.heard()
         assert 'end' not in peer.heard()
     return flood
