@@ -190,16 +190,30 @@ peer_ignores_acks(struct qp *qp)
     return ignores;
 }
 
+/* Holds the send queue as a move does, if a request lacks its ACK. */
+static bool
+hold_if_unacked(struct qp *qp)
+{
+    qp_lock(qp);
+    bool is_unacked = qp->sq.tail != qp->sq.sent;
+    if (is_unacked) {
+        sq_hold(qp, false);
+    }
+    qp_unlock_idle(qp);
+    return is_unacked;
+}
+
 /* On a stream the target holds such an ACK back, so it has to be told. */
 static void
-test_idle_ack_is_asked_for(void)
+test_idle_ack_is_asked_for_by_a_move(void)
 {
+    const struct conf_wr wr = { .opcode = WR_RDMA_WRITE };
     struct conf_pair p;
 
     REQUIRE(post_unsignaled(&p) && peer_ignores_acks(p.qb));
-    qp_lock(p.qa);
-    sq_await_acks(p.qa);
-    qp_unlock_idle(p.qa);
+    for (int tries = 0; !hold_if_unacked(p.qa); tries++) {
+        REQUIRE(tries < 100 && !conf_post(p.qa, &wr));
+    }
     CONF_WHILE (conf_ms(2000), peer_ignores_acks(p.qb)) {
         usleep(1000);
     }
@@ -277,7 +291,7 @@ const struct conf_case idle_cases[] = {
     CASE(test_idle_ack_lets_a_local_request_complete, ON_TCP),
     CASE(test_idle_ack_lets_a_bad_request_fail, ON_MEMCPY),
     CASE(test_idle_ack_lets_a_bad_request_fail, ON_TCP),
-    CASE(test_idle_ack_is_asked_for, ON_TCP),
+    CASE(test_idle_ack_is_asked_for_by_a_move, ON_TCP),
     CASE(test_idle_acks_do_not_fill_the_ring, ON_MEMCPY | NOT_DIRECT),
     CASE(test_idle_dead_lanes_are_not_visited, ON_MEMCPY),
     { 0 },
