@@ -326,6 +326,7 @@ EXTRA_DIST += \
 	tests/packages/roots.py \
 	tests/packages/rpms.py \
 	tests/packages/run \
+	tests/packages/selinux-module \
 	tests/packages/upgrade.py \
 	tests/release/run \
 	tests/release/scenarios.py \

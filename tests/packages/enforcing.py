@@ -49,7 +49,6 @@ def make_labelled_image(bed):
                '[Service]\nSELinuxContext='
                'unconfined_u:unconfined_r:unconfined_t:s0-s0:c0.c1023\n')
     root.sh(PREPARE)
-    bed.root = root
     return make_image(root)
 
 
@@ -120,18 +119,6 @@ def enforcing(bed):
     host.sh('systemctl start pvrdma-vm@vm1')
     host.refuses('virsh start vm1', 'Permission denied')
     host.sh('systemctl stop pvrdma-vm@vm1')
-
-
-@case('grants', "packages - SELinux's module grants only its own types",
-      after='enforcing')
-def grants(bed):
-    text = bed.root.sh(f'cd {MODULE}; make -sf ../../selinux/devel/Makefile; '
-                       '/usr/libexec/selinux/hll/pp ovs_pvrdma.pp')
-    rules = re.findall(r'\(allow (\S+) (\S+)', text)
-    want(('virt_domain', 'ovs_pvrdma_device_t') in rules, text)
-    wide = [rule for rule in rules if 'ovs_pvrdma' not in ''.join(rule)]
-    wide += re.findall(r'\(typeattributeset \S+ \((?!ovs_pvrdma).*', text)
-    want(not wide, wide)
 
 
 @case('confined-container', "packages - a confined container uses its port",
