@@ -87,7 +87,7 @@ far_channel_opened(struct channel *c OVS_UNUSED)
 }
 
 struct channel *
-channel_lookup_uuid(const uint8_t uuid[TICKET_ID_SIZE] OVS_UNUSED)
+channel_lookup(uint32_t id OVS_UNUSED)
 {
     return &channel;
 }

@@ -191,7 +191,7 @@ check_delay(struct channel *c, unsigned int lane, long long int now)
 static bool
 is_delayed(const struct tunnel_purpose *purpose)
 {
-    struct channel *c = channel_lookup_uuid(purpose->channel);
+    struct channel *c = channel_lookup(purpose->channel_id);
 
     return !is_stale(c, purpose) && check_delay(c, purpose->lane, time_msec());
 }
@@ -201,7 +201,8 @@ static struct tunnel_purpose
 get_purpose(const struct channel *c, unsigned int lane)
 {
     const struct remote_host *host = remote_host_lookup(c->far->host);
-    struct tunnel_purpose purpose = { .lane = lane, .is_delayed = is_delayed,
+    struct tunnel_purpose purpose = { .channel_id = c->id, .lane = lane,
+                                      .is_delayed = is_delayed,
                                       .is_narrow = has_black_hole(c) };
 
     memcpy(purpose.channel, c->uuid, sizeof purpose.channel);
@@ -493,7 +494,7 @@ hand_over(struct channel *c, unsigned int lane, int fd, uint32_t generation,
 static void
 stream_done(const struct tunnel_purpose *purpose, int fd, int error)
 {
-    struct channel *c = channel_lookup_uuid(purpose->channel);
+    struct channel *c = channel_lookup(purpose->channel_id);
     bool stale = is_stale(c, purpose);
 
     if (!error && !stale) {
@@ -515,7 +516,7 @@ static void
 direct_done(const struct tunnel_purpose *purpose, enum relay_cause cause,
             int fd)
 {
-    struct channel *c = channel_lookup_uuid(purpose->channel);
+    struct channel *c = channel_lookup(purpose->channel_id);
 
     if (is_stale(c, purpose)) {
         if (fd >= 0) {
@@ -540,7 +541,7 @@ static void
 send_opened(const struct tunnel_purpose *purpose, enum relay_cause cause,
             const struct direct_offer *offer)
 {
-    struct channel *c = channel_lookup_uuid(purpose->channel);
+    struct channel *c = channel_lookup(purpose->channel_id);
 
     if (is_stale(c, purpose)) {
         return;

@@ -41,7 +41,8 @@ struct sockaddr_storage;
 
 /* What a stream is for. */
 struct tunnel_purpose {
-    uint8_t channel[TUNNEL_CHANNEL_SIZE];
+    uint8_t channel[TUNNEL_CHANNEL_SIZE];       /* Its uuid. */
+    uint32_t channel_id;        /* Ours: the other host may reuse a uuid. */
     uint32_t lane;
     uint32_t generation;
     char peer_ip[INET6_ADDRSTRLEN];     /* The other host's encap-ip. */
