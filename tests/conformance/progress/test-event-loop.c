@@ -386,6 +386,25 @@ test_loop_gathers_replies(void)
     CU_ASSERT_EQUAL(n_gathered, 3);
 }
 
+/* Prompt calls must give the loop its lane again.  Gives up on a processor
+ * that is too slow to make them, as an emulated one is. */
+static void
+win_lane_back(void)
+{
+    uint64_t left_ns = clock_now_ns();
+    int n_late = 0;
+
+    for (int i = 0; !lane_is_of_loop(get_lane())
+                    && n_late < N_TRIES + i / 10; i++) {
+        CU_ASSERT_FATAL(i < 1000 * N_TRIES);
+        send_to(1, 0);
+        n_late += clock_now_ns() - left_ns > DEFERRAL_PROMPT_NS;
+        CU_ASSERT_FATAL(wait_for(LONG_MS, NULL) == 1);
+        left_ns = clock_now_ns();
+        handle(0);
+    }
+}
+
 /* Each round has a few messages, and then a handler of 2 ms. */
 static void
 test_loop_that_is_often_away_keeps_no_lane(void)
@@ -404,11 +423,8 @@ test_loop_that_is_often_away_keeps_no_lane(void)
     }
 
     /* Over TCP this thread would pause for the ACKs of its sends. */
-    for (int i = 0; get_lane()->ring && !lane_is_of_loop(get_lane()); i++) {
-        CU_ASSERT_FATAL(i < 1000 * N_TRIES);
-        send_to(1, 0);
-        CU_ASSERT_FATAL(wait_for(LONG_MS, NULL) == 1);
-        handle(0);
+    if (get_lane()->ring) {
+        win_lane_back();
     }
 }
 
