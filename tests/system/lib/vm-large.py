@@ -55,6 +55,11 @@ def read_status(device, name):
         f'/proc/{device.worker()}/status').read_text())[1]) << 10
 
 
+def is_sanitized(device):
+    """A sanitizer's own memory spoils the counts of pages."""
+    return 'libasan' in Path(f'/proc/{device.worker()}/maps').read_text()
+
+
 def test_regions():
     with booted(256 * GIB) as (guest, here, there):
         guest.register_gibs(2)
@@ -63,7 +68,7 @@ def test_regions():
         guest.check()
 
         guest.register_gibs(256)
-        assert read_status(there, 'RssAnon') < 64 * MIB
+        assert read_status(there, 'RssAnon') < 64 * MIB or is_sanitized(there)
         there.reload()
         guest.check()
         image = guest.move(here.socket)
@@ -138,7 +143,7 @@ def test_mappings():
             fill((n + i) * size)
         n_faults = count_faults() - before
         print(n_faults / n, 'page faults for 128 KiB')
-        assert n_faults <= 4 * n
+        assert n_faults <= 4 * n or is_sanitized(here)
 
         # The next device of this process finds the pages mapped.
         assert guest.save()
