@@ -295,12 +295,11 @@ pv_stop() {
     else
         grep -hE "$pv_blame" logs/*.log
     fi
-    # What stock Open vSwitch says on a machine that is slow, or has no kernel
-    # datapath or resolver, is none of our business; nor that a client of the
-    # database, or the agent, has ended while it was being told, or asked,
-    # something.  Of hosts that come at the same time each makes the row of
-    # their switch or port, or the first claim; an index refuses the second,
-    # which tries again.
+    # What stock Open vSwitch says on a machine that is slow or has no kernel
+    # datapath is none of our business; nor that a client of the database, or
+    # the agent, has ended while it was being told, or asked, something.  Of
+    # hosts that come at the same time each makes the row of their switch or
+    # port, or the first claim; an index refuses the second, which tries again.
     grep -HE '\|(WARN|ERR|EMER)\|' logs/*.log \
         | grep -vE 'pvrdma-db[^:]*:.*WARN\|tcp:.*(Broken pipe|reset by peer)' \
         | sed 's/^[^:]*://' | grep -vE \
@@ -312,7 +311,6 @@ pv_stop() {
         -e 'fatal_signal.*\|WARN\|terminating with signal 15' \
         -e 'ovs_rcu\([^)]*\)\|WARN\|blocked [0-9]+ ms waiting' \
         -e 'ovs_numa\|' \
-        -e 'dns_resolve\|WARN\|Failed to read /etc/resolv.conf' \
         -e 'jsonrpc\|WARN\|Dropped [0-9]+ log messages' \
         -e "Generic Netlink family '[a-z_]*' does not exist" \
         -e "${1:-^$}"

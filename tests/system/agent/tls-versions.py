@@ -18,6 +18,19 @@ from commands import scaled
 
 CIPHERS = 'ALL:@SECLEVEL=0'     # OpenSSL's default level forbids TLS 1.1.
 TIMEOUT_S = scaled(60)
+N_TRIES = 4
+
+
+def is_greeted(listener, context):
+    """Raises SSLError for a refusal.  On a slow machine the agent may instead
+    give up its first attempts, and dial again."""
+    connection = listener.accept()[0]
+    connection.settimeout(TIMEOUT_S)
+    try:
+        with context.wrap_socket(connection, server_side=True) as tls:
+            return tls.recv(1) == b'{'
+    except (ssl.SSLEOFError, ssl.SSLZeroReturnError, ConnectionError):
+        return False
 
 
 def speaks(agent, version):
@@ -32,11 +45,9 @@ def speaks(agent, version):
                 '--ssl-ciphers=' + CIPHERS, '--unixctl=none', '-vsyslog:off',
                 'ssl:127.0.0.1:%d' % listener.getsockname()[1]]) as process:
             try:
-                connection = listener.accept()[0]
-                connection.settimeout(TIMEOUT_S)
-                with context.wrap_socket(connection, server_side=True) as tls:
-                    return tls.recv(1) == b'{'
-            except (ssl.SSLError, ConnectionError):
+                return any(is_greeted(listener, context)
+                           for _ in range(N_TRIES))
+            except ssl.SSLError:
                 return False
             finally:
                 process.kill()
