@@ -58,7 +58,7 @@ struct gateway_link {
     uint32_t qpn;               /* On the gateway's port. */
     uint32_t hca_qpn;           /* On the adapter. */
     uint32_t array_qpn;
-    uint32_t is_live;           /* 1 once a command has succeeded. */
+    uint32_t is_live;           /* 1 once the guest has a good response. */
     uint64_t subsystem;         /* A hash of its Connect command's NQNs. */
 };
 

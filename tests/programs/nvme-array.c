@@ -9,12 +9,16 @@
  * It serves the file DISK at port 4420, and answers all commands with success.
  * Without DISK it moves no data, and so takes almost no time.  It refuses
  * queues of more than MAX_ENTRIES entries.  It appends the source and the
- * traffic class of each admin queue to the file $NVME_ARRAY_LOG. */
+ * traffic class of each admin queue to the file $NVME_ARRAY_LOG.
+ *
+ * If the file $NVME_ARRAY_GATE exists, an I/O queue appends a byte to that
+ * file at its first command, and answers when nobody has the file's lock. */
 
 #include <arpa/inet.h>
 #include <fcntl.h>
 #include <pthread.h>
 #include <rdma/rdma_verbs.h>
+#include <sys/file.h>
 #include <sys/mman.h>
 #include <sys/resource.h>
 #include <unistd.h>
@@ -42,6 +46,7 @@ struct queue {
     struct rdma_cm_id *id;
     struct ibv_mr *mr, *data_mr;
     uint32_t n_entries;
+    bool is_admin;
     uint8_t data[MAX_IO];
     struct capsule capsules[];  /* Twice as many as entries. */
 };
@@ -84,6 +89,18 @@ await_capsule(struct queue *q, struct capsule *c)
                            q->mr);
 }
 
+static void
+pass_gate(void)
+{
+    const char *path = getenv("NVME_ARRAY_GATE");
+    int fd = path ? open(path, O_WRONLY | O_APPEND | O_CLOEXEC) : -1;
+
+    if (fd >= 0) {
+        CHECK(write(fd, "q", 1) == 1 && !flock(fd, LOCK_SH));
+        close(fd);
+    }
+}
+
 /* A queue's objects stay until the program ends. */
 static void *
 serve(void *q_)
@@ -97,6 +114,9 @@ serve(void *q_)
         bool is_io = disk && (c->opcode == READ || c->opcode == WRITE);
         int flags = n % q->n_entries ? 0 : IBV_SEND_SIGNALED;
 
+        if (n == 1 && !q->is_admin) {
+            pass_gate();
+        }
         c->response[0] = 1;     /* The controller's id, or its readiness. */
         c->response[6] = c->id;
         if ((is_io && !move_data(q, c)) || !await_capsule(q, c)
@@ -110,7 +130,7 @@ serve(void *q_)
 }
 
 static void
-accept_queue(struct rdma_cm_id *id, uint32_t n_entries)
+accept_queue(struct rdma_cm_id *id, uint32_t n_entries, bool is_admin)
 {
     const uint8_t reply[32] = { [2] = n_entries };
     size_t size = 2 * sizeof(struct capsule) * n_entries;
@@ -128,6 +148,7 @@ accept_queue(struct rdma_cm_id *id, uint32_t n_entries)
     CHECK(q && !rdma_create_qp(id, NULL, &init));
     q->id = id;
     q->n_entries = n_entries;
+    q->is_admin = is_admin;
     q->mr = rdma_reg_msgs(id, q->capsules, size);
     q->data_mr = rdma_reg_msgs(id, q->data, sizeof q->data);
     CHECK(q->mr && q->data_mr);
@@ -186,7 +207,7 @@ main(int argc, char *argv[])
                 log_request(event->id);
             }
             if (request[6] < MAX_ENTRIES && !request[7]) {
-                accept_queue(event->id, request[6] + 1);
+                accept_queue(event->id, request[6] + 1, !request[2]);
             } else {
                 rdma_reject(event->id, (uint8_t[]) { 0, 0, BAD_QUEUE_SIZE, 0 },
                             4);

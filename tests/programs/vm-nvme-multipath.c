@@ -105,7 +105,6 @@ fail(struct path *p, const char *what)
 {
     job.n_losses += is_live(p);
     p->failure = p->failure ? p->failure : what;
-    job.n_fewest = MIN(job.n_fewest, count_live());
 }
 
 /* Commands. */
@@ -373,11 +372,30 @@ run_path(struct path *p)
 }
 
 static void
-run(void)
+run_paths(void)
 {
     for (size_t i = 0; i < n_paths; i++) {
         run_path(&paths[i]);
     }
+}
+
+/* Each queue has its own CQ.  So a guest that is late can see the end of one
+ * path before the response that had completed another, and must look again. */
+static void
+note_fewest(void)
+{
+    if (count_live() < job.n_fewest) {
+        vm_kernel_run(&kernel, -1, 0);
+        run_paths();
+        job.n_fewest = MIN(job.n_fewest, count_live());
+    }
+}
+
+static void
+run(void)
+{
+    run_paths();
+    note_fewest();
     for (struct slot *s = slots; s < &slots[job.depth]; s++) {
         if (s->queue && vm_kernel_now_ms() > s->deadline_ms) {
             fail(s->queue->path, "timeout");

@@ -54,7 +54,7 @@ struct queue {
     bool is_probing;            /* That probe has not completed. */
 
     uint64_t subsystem;         /* Of the last Connect command, or 0. */
-    bool is_live;               /* A command has succeeded. */
+    bool is_live;               /* See queue_is_live(). */
 };
 
 static uint8_t *
@@ -367,7 +367,6 @@ handle_reply(struct queue *q, uint32_t index, uint32_t size)
         return "the guest sent a command with more than 512 KiB or with a "
                "list of descriptors, and the array did not refuse it";
     }
-    q->is_live = q->is_live || nvme_response_is_success(reply);
     memcpy(io->response, reply, sizeof io->response);
     list_remove(&io->id_node);
     await_reply(q, index);
@@ -387,6 +386,7 @@ release_pages(const struct queue *q, struct io *io)
 static void
 finish(struct queue *q, struct io *io)
 {
+    q->is_live = q->is_live || nvme_response_is_success(io->response);
     renew_lease(q, io->posted_ns);
     release_pages(q, io);
     list_push_back(&q->idle, &io->node);
@@ -428,7 +428,8 @@ queue_complete(struct queue *q, enum queue_step step, uint32_t index,
     return violation ? violation : advance(q);
 }
 
-/* Has the array executed a command?  The first one is NVMe's Connect. */
+/* Has the guest's QP acknowledged a response of success?  The first command is
+ * NVMe's Connect, and the guest uses no path before it has that response. */
 bool
 queue_is_live(const struct queue *q)
 {

@@ -5,6 +5,7 @@
 usage: vm-gateway-fabrics.py TEST...
 """
 import contextlib
+import fcntl
 import json
 import os
 import signal
@@ -27,6 +28,7 @@ from vm_nvme import fields  # noqa: E402
 HOSTS = 'h1', 'h2'
 VLANS = 100, 200                # The first is the guest's.
 LOG = Path(os.environ.setdefault('NVME_ARRAY_LOG', 'array.log'))
+GATE = Path(os.environ.setdefault('NVME_ARRAY_GATE', 'array.gate'))
 DEFAULT_MAX_PINNED = 1 << 30
 
 # Longer than the agents take for a step of a handover.
@@ -188,6 +190,25 @@ def test_replace():
         guest.start_io()
         old = [guest.gateway_pid('h1', f'fake{n}') for n in (0, 1)]
         appctl('pvrdma/replace-gateways', guest.port)
+        wait_for('the old gateways to end', lambda: all(map(ended, old)))
+        guest.expect(losses=4, live=4, fewest=2)
+        guest.end_io()
+
+
+def test_unheard():
+    """The array accepts the first fabric's new queues while the guest's device
+    stands still.  The second fabric must stay until the guest has heard so."""
+    with Guest(*PATHS) as guest, GATE.open('w') as gate:
+        guest.start_io()
+        old = [guest.gateway_pid('h1', f'fake{n}') for n in (0, 1)]
+        fcntl.flock(gate, fcntl.LOCK_EX)
+        appctl('pvrdma/replace-gateways', guest.port)
+        wait_for('two Connect commands', lambda: GATE.stat().st_size == 2)
+        GATE.unlink()
+        with guest.worker_stopped():
+            fcntl.flock(gate, fcntl.LOCK_UN)
+            time.sleep(STEP_S)
+            assert guest.metric('gateway_queues') == 2 * len(PATHS)
         wait_for('the old gateways to end', lambda: all(map(ended, old)))
         guest.expect(losses=4, live=4, fewest=2)
         guest.end_io()

@@ -207,7 +207,11 @@ test_gateway_tells_its_subsystem(void)
     for (int i = 0; i < 2; i++) {
         send_keyed(FABRICS, connect, 1024);
         CU_ASSERT(queue_get_subsystem(bed.queue) && !queue_is_live(bed.queue));
-        reply(0, i ? 0 : FAILED, false);
+        bed_reply(0, i ? 0 : FAILED, false);
+        while (bed_run_array()) {
+        }
+        CU_ASSERT(!queue_is_live(bed.queue));   /* The guest has no answer. */
+        bed_settle();
     }
     CU_ASSERT(queue_is_live(bed.queue));
 }

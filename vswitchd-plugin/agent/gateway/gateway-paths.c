@@ -18,8 +18,8 @@ static const char *const state_names[] = {
     [GATEWAY_PATH_LIVE] = "live", [GATEWAY_PATH_UNKNOWN] = "unknown",
 };
 
-/* A queue names its subsystem only in its first command.  So one that the
- * array has not accepted yet may belong to each path to that address. */
+/* A queue names its subsystem only in its first command.  So one that is not
+ * live yet may belong to each path to that address. */
 static enum gateway_path_state
 judge(const struct gateway_status *status, const struct gateway_path *path)
 {

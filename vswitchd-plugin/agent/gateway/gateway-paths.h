@@ -26,8 +26,8 @@ struct gateway_status;
 enum gateway_path_state {
     GATEWAY_PATH_ADMIN,         /* No I/O queue, as for discovery. */
     GATEWAY_PATH_PARTIAL,       /* It may carry I/O, but is not complete. */
-    GATEWAY_PATH_LIVE,          /* It has an admin queue, and the array has
-                                 * accepted all of its I/O queues. */
+    GATEWAY_PATH_LIVE,          /* It has an admin queue, and the guest has the
+                                 * array's acceptance of each I/O queue. */
     GATEWAY_PATH_UNKNOWN,       /* Its gateway does not tell subsystems. */
 };
 
