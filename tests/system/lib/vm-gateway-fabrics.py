@@ -151,7 +151,7 @@ def test_drain():
 
         guest.run('retry on=1')
         wait_for('the handover', lambda: not obstacles('h1'))
-        guest.expect(live=4)
+        guest.expect(losses=4, live=4)
         on('', 'link-cut', 'h1')
         try:
             guest.expect(losses=4, live=4, fewest=2)
