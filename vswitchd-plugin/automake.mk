@@ -502,7 +502,8 @@ vswitchd_plugin_ovs_vswitchd_LDFLAGS = $(AM_LDFLAGS) $(WRAP_SINKS) \
 	-Wl,--wrap=ovsrec_interface_set_error \
 	-Wl,--wrap=ovsrec_interface_set_statistics \
 	-Wl,--wrap=ovsrec_interface_set_status -Wl,--wrap=socket \
-	-Wl,--wrap=bridge_init -Wl,--wrap=netdev_vport_is_patch
+	-Wl,--wrap=bridge_init -Wl,--wrap=count_cpu_cores \
+	-Wl,--wrap=netdev_vport_is_patch
 vswitchd_plugin_ovs_vswitchd_LDADD = \
 	$(OVSBUILDDIR)/vswitchd/ovs-vswitchd.o \
 	$(OVSBUILDDIR)/vswitchd/bridge.o \

@@ -342,6 +342,7 @@ def test_memcpy(bed):
 @case('ethernet', 'Ethernet crosses the bridge of the ports', 2,
       after='uplinks')
 def test_ethernet(bed):
+    """Needs upcalls, on one processor, of a switch that started at boot."""
     first = bed.machines[0]
     first.run(on_host(
         'ip netns add far && ip link add veth0 type veth peer name veth1 && '

@@ -17,6 +17,7 @@ import shlex
 import signal
 import socket
 import sys
+import time
 
 DIR = '/run/pv'
 DATABASE_PORT = 6646
@@ -31,6 +32,12 @@ def load_sandbox(build):
         importlib.util.spec_from_loader('pvrdma_sandbox', loader))
     loader.exec_module(module)
     return module
+
+
+def just_booted():
+    """Returns words that give a command the clock of a real host's first
+    second, however long this machine has taken to boot."""
+    return ['unshare', '--time', f'--monotonic={-int(time.monotonic())}']
 
 
 class Host:
@@ -84,8 +91,8 @@ class Host:
             'external_ids:hostname=' + self.name,
             'external_ids:pvrdma-encap-ip=' + self.address,
             'external_ids:pvrdma-remote="%s"' % self.env['PVRDMA_DB'])
-        self.host.start('ovs-vswitchd',
-                        [self.places.daemon('ovs-vswitchd'), remote])
+        self.host.start('ovs-vswitchd', [
+            *just_booted(), self.places.daemon('ovs-vswitchd'), remote])
         self.host.start('ovs-pvrdmad',
                         [self.places.daemon('ovs-pvrdmad'), remote])
         command = ['ovs-vsctl', 'add-br', 'dvs0']

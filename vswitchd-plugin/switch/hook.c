@@ -21,6 +21,10 @@
  *     default buffer holds less than one large RDMA message.  The sandbox
  *     cannot change that default, and sets PVRDMA_PACKET_BUFFER instead.
  *
+ *   - Open vSwitch 3.1.0 counts no processor in the first 10 s after a boot.
+ *     With one or two processors, a kernel datapath that is opened then never
+ *     gets a handler for upcalls, and so forwards nothing.
+ *
  * interface-row.c has the wrapped writes to an Interface, and common/sinks.h
  * the wrapped output functions. */
 
@@ -29,6 +33,7 @@
 #include <stdbool.h>
 #include <stdlib.h>
 #include <sys/socket.h>
+#include <unistd.h>
 
 #include "common/sinks.h"
 #include "switch/forward.h"
@@ -39,6 +44,8 @@ struct netdev;
 
 void __real_bridge_init(const char *remote);
 void __wrap_bridge_init(const char *remote);
+int __real_count_cpu_cores(void);
+int __wrap_count_cpu_cores(void);
 bool __real_netdev_vport_is_patch(const struct netdev *);
 bool __wrap_netdev_vport_is_patch(const struct netdev *);
 int __real_socket(int domain, int type, int protocol);
@@ -65,6 +72,14 @@ __wrap_bridge_init(const char *remote)
     __real_bridge_init(remote);
     netdev_pvrdma_register();
     forward_init();
+}
+
+int
+__wrap_count_cpu_cores(void)
+{
+    int n = __real_count_cpu_cores();
+
+    return n ? n : (int) MAX(sysconf(_SC_NPROCESSORS_ONLN), 1);
 }
 
 bool
