@@ -14,7 +14,7 @@
 %global _lto_cflags %{nil}
 
 Name:           ovs-pvrdma
-Version:        0.8.0
+Version:        0.9.0
 Release:        1%{?dist}
 Summary:        Para-virtual RDMA for Open vSwitch
 License:        Apache-2.0
@@ -152,6 +152,9 @@ done
 %{_mandir}/man1/pvrdma-run.1*
 
 %changelog
+* Tue Jan 05 2027 The ovs-pvrdma authors <ovs-pvrdma@example.org> - 0.9.0-1
+- Release 0.9.0; see NEWS.
+
 * Sun Jan 03 2027 The ovs-pvrdma authors <ovs-pvrdma@example.org> - 0.8.0-1
 - Release 0.8.0; see NEWS.
 

@@ -154,6 +154,8 @@ TESTSUITE_HELPERS = \
 	tests/system/lib/released-vm/0.6.0/states.tar.xz \
 	tests/system/lib/released-vm/0.7.0/keeper.txt \
 	tests/system/lib/released-vm/0.7.0/states.tar.xz \
+	tests/system/lib/released-vm/0.8.0/keeper.txt \
+	tests/system/lib/released-vm/0.8.0/states.tar.xz \
 	tests/system/lib/released-vm/README \
 	tests/system/lib/vm-formats.py \
 	tests/system/lib/vm-print.py \

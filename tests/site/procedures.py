@@ -31,10 +31,6 @@ def restart_server(site, host):
     enable(site, host)
 
 
-def is_release_7():
-    return ' 0.7.0' in sh('h1', 'pvrdma-ctl --version')
-
-
 def await_handover(site, n_losses):
     wait_for('the handover',
              lambda: site.vms['db'].ask('status')['losses'] == n_losses
@@ -75,11 +71,10 @@ def upgrade(site):
         ctl('sync')
         site.check_traffic()
     site.type('upgrading', 'convert', 'h2')
-    if not is_release_7():
-        site.type('upgrading', 'replace-gateways --end', 'h1')
-        await_handover(site, 4)
-        site.type('upgrading', 'replace-gateways$', 'h1')
-        await_handover(site, 8)
+    site.type('upgrading', 'replace-gateways --end', 'h1')
+    await_handover(site, 4)
+    site.type('upgrading', 'replace-gateways$', 'h1')
+    await_handover(site, 8)
 
     # A renewal of the certificates needs the same restarts.
     site.type('cluster', 'keys h1 h2 h3', 'h1')
@@ -113,14 +108,10 @@ def recover(site, number, *edits):
     ctl(f'--wait=hosts port-add dvs0 later host={id_of("h3")}')
     site.check_traffic()
 
-    # Release 0.7.0 would fail for the loss of its keys first.
-    keys = [('start', 'start --private-key=/etc/pvrdma/key.pem --certificate='
-             '/etc/pvrdma/cert.pem --ca-cert=/etc/pvrdma/ca.pem')
-            ] * is_release_7()
     site.type('backup', 'pvrdma-cluster.lost')
     with stopped(versions.pid_of(late, AGENT)):
-        site.type('backup', '--schema', edits=[*edits, *keys])
-        site.type('backup', 'start [0-9. ]*$', edits=keys)
+        site.type('backup', '--schema', edits=edits)
+        site.type('backup', 'start [0-9. ]*$')
         for host in early, 'h3':
             await_agent(host)
 
