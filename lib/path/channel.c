@@ -838,7 +838,6 @@ channel_stream_open(struct device *device, struct channel *channel, int fd,
         return error;
     }
     transport->has_stable_memory = device->attach.is_vm;
-    transport->ignores_acks = !device->attach.is_vm;
 
     const struct lane_stream stream = { .fd = fd, .generation = generation };
     return add_watched_lane(device, channel, number, transport, stream);

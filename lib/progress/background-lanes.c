@@ -20,6 +20,9 @@
 
 #define SERVE_NS (1 * CLOCK_NS_PER_MS)
 
+/* How often we look whether a stream is silent, see lane-stream.c. */
+#define STREAM_CHECK_MS 50
+
 /* A QP that heard nothing for so long, although it has requests under way
  * that the peer has consumed, sends them again, where messages get lost. */
 #define REPLAY_NS (200 * CLOCK_NS_PER_MS)
@@ -66,8 +69,7 @@ needs_tick(const struct lane *lane)
 
     return lane->unknown || lane->n_waiting || lane->may_lose
            || (!stuck && (lane->n_missing || !list_is_empty(&lane->turns)
-                          || (!list_is_empty(&lane->ack_list)
-                              && !lane_peer_is_patient(lane))));
+                          || !list_is_empty(&lane->ack_list)));
 }
 
 /* Returns true if 'lane', which is held, is a stream that needs no visit:
@@ -79,8 +81,7 @@ is_quiet(const struct lane *lane)
     const struct transport_lane *t = lane->transport;
 
     return t && t->quiet && lane->stream.listed && lane->stream.armed
-           && !lane_stream_is_over(lane) && !t->unsent && !needs_tick(lane)
-           && list_is_empty(&lane->ack_list);
+           && !lane_stream_is_over(lane) && !t->unsent && !needs_tick(lane);
 }
 
 /* From now on it may be this thread that holds 'lane': see spread.h. */
@@ -309,8 +310,7 @@ lane_timeout_ms(const struct lane *lane, bool tick, uint64_t now)
         return lane->stream.watched ? LANE_PACKETS_TICK_MS : INT_MAX;
     } else if (lane->stream.fd >= 0) {
         return lane->stream.watched || lane->transport->wants_looks
-               || lane_peer_is_patient(lane)
-               ? BACKGROUND_STREAM_CHECK_MS : INT_MAX;
+               ? STREAM_CHECK_MS : INT_MAX;
     }
     /* What lies unread is looked at again when it is time to ring. */
     return lane->stuck_ns

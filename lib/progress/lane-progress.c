@@ -15,11 +15,8 @@
 #include "verbs/cq.h"
 #include "verbs/device-private.h"
 
-/* How long an ACK that completes nothing waits for a request to carry it, and
- * how long if the peer is patient.  The progress thread wakes by then in any
- * case. */
+/* How long an ACK that completes nothing waits for a request to carry it. */
 #define ACK_DELAY_NS (BACKGROUND_TICK_MS * CLOCK_NS_PER_MS)
-#define PATIENT_ACK_DELAY_NS (BACKGROUND_STREAM_CHECK_MS * CLOCK_NS_PER_MS)
 
 /* Empty visits between two looks at whether the peer sleeps. */
 #define STUCK_EVERY 16
@@ -151,14 +148,12 @@ lane_flush_due(struct lane *lane)
 {
     if (lane_is_in_set(lane) && !list_is_empty(&lane->ack_list)
         && !lane->ack_is_awaited && !lane->n_missing) {
-        uint64_t delay_ns = lane_peer_is_patient(lane) ? PATIENT_ACK_DELAY_NS
-                                                       : ACK_DELAY_NS;
         uint64_t now_ns = clock_now_ns();
 
-        if (!lane->ack_since_ns) {
-            lane->ack_since_ns = now_ns;
+        if (!lane->ack_due_ns) {
+            lane->ack_due_ns = now_ns + ACK_DELAY_NS;
         }
-        if (now_ns - lane->ack_since_ns < delay_ns) {
+        if (now_ns < lane->ack_due_ns) {
             return;
         }
     }

@@ -30,7 +30,7 @@
 
 /* Between two looks whether the network is silent, and how long they go on
  * when nothing is outstanding any more. */
-#define CHECK_NS (BACKGROUND_STREAM_CHECK_MS * CLOCK_NS_PER_MS)
+#define CHECK_NS (50 * CLOCK_NS_PER_MS)
 #define LINGER_NS (1000 * CLOCK_NS_PER_MS)
 
 /* TCP repeats a packet after 3 s, and then not before 6 s. */

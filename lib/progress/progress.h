@@ -167,9 +167,6 @@ void volley_leave(struct lane *, bool left);
 /* background-lanes.c */
 #define BACKGROUND_TICK_MS 1    /* Between two looks at what is under way. */
 
-/* Between two looks whether a stream is silent: see lane-stream.c. */
-#define BACKGROUND_STREAM_CHECK_MS 50
-
 /* The lanes as the progress thread knows them.  They live as long as the
  * device, so they can be served without the mutex.
  *

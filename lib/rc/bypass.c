@@ -52,7 +52,7 @@ pass(struct qp *qp, struct bypass *bypass, struct swqe *wqe)
         sq_local_run(qp, wqe, NULL);
     } else if (result == BYPASS_LOST) {
         qp->sq.fail_status = WC_REM_OP_ERR;
-        sq_await_acks(qp);
+        lane_await_acks(qp_lane(qp));
         return EBUSY;
     }
     return result == BYPASS_NO ? ENOENT : 0;
@@ -77,7 +77,7 @@ bypass_behind(struct qp *qp, struct swqe *wqe)
         }
     }
     r->awaits_idle = true;
-    sq_await_acks(qp);
+    lane_await_acks(qp_lane(qp));
     return EBUSY;
 }
 

@@ -10,7 +10,6 @@
 #include "rc/flow.h"
 #include "rc/reply.h"
 #include "verbs/qp.h"
-#include "verbs/qp-private.h"
 
 enum requester_wait {
     REQUESTER_GO,
@@ -74,6 +73,25 @@ static inline uint64_t
 requester_w1(const struct qp *qp)
 {
     return chan_w1(qp->sq.psn, qp->binding.peer, responder_ack_psn(qp));
+}
+
+/* Puts 'qp' on the list of responders that lane_flush() looks at.  A request
+ * that carries the acknowledgement leaves it there. */
+static inline void
+responder_enlist(struct qp *qp, struct lane *lane)
+{
+    if (PV_UNLIKELY(list_is_empty(&qp->resp.ack_node))) {
+        list_push_back(&lane->ack_list, &qp->resp.ack_node);
+    }
+}
+
+/* Makes an ACK due, even if it says nothing new. */
+static inline void
+responder_owe(struct qp *qp)
+{
+    qp->resp.again = true;
+    qp_lane(qp)->ack_is_awaited = true;
+    responder_enlist(qp, qp_lane(qp));
 }
 
 /* Is an ACK or a NAK due? */

@@ -328,7 +328,7 @@ requester_run(struct qp *qp, struct cq_poller *poller)
                 sq_fail(qp, status, error, poller);
             } else {
                 r->fail_status = status;
-                sq_await_acks(qp);
+                lane_await_acks(lane);
             }
             return;
         }

@@ -527,29 +527,18 @@ responder_flush(struct qp *qp, struct cq_poller *poller)
     rq_flush(qp, poller);
 }
 
-/* Returns the number of requests that the next ACK of 'lane' is for, or -1 if
- * the lane owes none.  Several may be all that the peer's send queue holds, so
- * their ACK must reach the peer soon, and wake it. */
-static int32_t
-n_owed(const struct lane *lane)
+/* Returns true if the next ACK of 'lane' is for a single request.  Several may
+ * be all that the peer's send queue holds, so their ACK must wake the peer. */
+static bool
+owes_one_request(const struct lane *lane)
 {
     if (list_is_empty(&lane->ack_list)) {
-        return -1;
+        return false;
     }
 
     const struct qp *qp = LIST_ELEMENT(lane->ack_list.next, struct qp,
                                        resp.ack_node);
-    return chan_psn_diff(responder_ack_psn(qp), qp->resp.acked);
-}
-
-/* Returns true if 'lane', which is held, has one ACK on its list, and the peer
- * has said that it does not wait for that ACK. */
-bool
-lane_peer_is_patient(const struct lane *lane)
-{
-    return lane->transport && lane->transport->peer_ignores_acks
-           && !lane->ack_is_awaited && !list_is_empty(&lane->ack_list)
-           && lane->ack_list.next == lane->ack_list.prev && n_owed(lane) <= 1;
+    return chan_psn_diff(responder_ack_psn(qp), qp->resp.acked) == 1;
 }
 
 /* Sends the acknowledgements that are owed, as far as there is room, and
@@ -561,7 +550,7 @@ lane_flush(struct lane *lane)
     uint32_t n = 0;
 
     if (PV_UNLIKELY(!lane->ack_is_awaited) && ring) {
-        ring->up.sends_idle_acks = n_owed(lane) == 1;
+        ring->up.sends_idle_acks = owes_one_request(lane);
     }
     for (; !list_is_empty(&lane->ack_list); n++) {
         struct list *node = lane->ack_list.next;
@@ -574,7 +563,7 @@ lane_flush(struct lane *lane)
         ring->up.sends_idle_acks = false;
     }
     lane->ack_is_awaited = !list_is_empty(&lane->ack_list);
-    lane->ack_since_ns = 0;
+    lane->ack_due_ns = 0;
 
     /* QPs that send in turn get one ACK for 8 messages at most. */
     lane->flush_at = lane->n_heard + (n < 16 ? 16 : n < 128 ? n : 128) * 8;

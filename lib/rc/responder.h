@@ -37,6 +37,5 @@ void responder_leave(struct qp *);
 void responder_reset(struct qp *);
 void responder_flush(struct qp *, struct cq_poller *);
 void lane_flush(struct lane *);
-bool lane_peer_is_patient(const struct lane *);
 
 #endif /* lib/rc/responder.h */

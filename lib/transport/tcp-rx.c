@@ -34,8 +34,6 @@
  * believed no more. */
 #define DOUBT_LOOKS 64
 
-_Static_assert(TRANSPORT_WHOLE == CHAN_STREAM_SHORT, "these have no hint");
-
 /* Forgets what came. */
 void
 tcp_rx_reset(struct tcp_lane *lane)
@@ -181,7 +179,6 @@ parse(struct tcp_lane *lane, struct transport_rx *rx)
     if (PV_UNLIKELY(rx->hdr.w1 & CHAN_STREAM_ASK) && length) {
         rx->hdr.w1 &= ~CHAN_STREAM_ASK;
     }
-    lane->up.peer_ignores_acks = whole && more;
     in->need = sizeof rx->hdr + ext_size;
     in->need += whole ? length
                       : chan_stream_padding(offset + in->need, length);

@@ -314,8 +314,6 @@ tcp_send(struct transport_lane *lane_, struct chan_hdr hdr, const void *ext,
             .end = tx->total + head_size + length,
             .rest = rest,
         };
-    } else if (length <= CHAN_STREAM_SHORT && lane->up.ignores_acks) {
-        hdr.w1 |= CHAN_STREAM_PATIENT;
     }
     tx->total += head_size + length;
     tx->offset += head_size + length;

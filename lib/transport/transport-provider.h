@@ -224,10 +224,9 @@ struct transport_lane {
     bool is_guarded;            /* Set by the core when no message can have
                                  * slipped past set_asleep().  That clears it
                                  * if the peer has used up the last request. */
-    bool ignores_acks;          /* Set by the core, and told to the peer: this
-                                 * end needs no wake-up for an ACK that
-                                 * completes no signaled request. */
-    bool peer_ignores_acks;     /* Of a stream: its last message said so. */
+    bool ignores_acks;          /* Set by the core: set_asleep() asks for no
+                                 * doorbell with an ACK that completes no
+                                 * signaled request. */
     bool sends_idle_acks;       /* Set by the core while it sends those. */
     bool has_excess;            /* It holds memory that trim() may free. */
     int kick_fd;                /* Set by the core: an eventfd to be written

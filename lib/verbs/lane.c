@@ -111,6 +111,20 @@ lane_note_deferred(struct lane *lane)
     }
 }
 
+/* A QP of 'lane', which is held, waits for the ACK of a request that may be
+ * unsignaled.  From now on every ACK wakes this end. */
+void
+lane_await_acks(struct lane *lane)
+{
+    struct transport_lane *t = lane->transport;
+
+    if (t && PV_UNLIKELY(t->ignores_acks)) {
+        t->ignores_acks = false;
+        t->ops->set_asleep(t, true);
+        device_kick(lane->device);
+    }
+}
+
 /* Lets the background thread know, or no longer, when the peer of 'lane',
  * which is held, rings; in any case, when it hangs up. */
 void

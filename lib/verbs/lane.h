@@ -231,7 +231,7 @@ struct lane {
     uint8_t n_put_off;          /* For turn_can_wait(). */
     struct list ack_list;       /* Responders that owe an answer. */
     bool ack_is_awaited;        /* The peer waits for one of those answers. */
-    uint64_t ack_since_ns;      /* When the others began to wait, or 0. */
+    uint64_t ack_due_ns;        /* When the others are sent; 0: undecided. */
     _Atomic uint32_t n_waiting; /* Requesters with 'wait' set. */
     _Atomic bool may_lose;      /* As the transport's; the background thread
                                  * reads it without the lock. */
@@ -561,6 +561,7 @@ lane_is_of_loop(const struct lane *lane)
 }
 
 void lane_note_deferred(struct lane *);
+void lane_await_acks(struct lane *);
 
 static inline uint64_t
 lane_deferred_ns(const struct lane *lane)

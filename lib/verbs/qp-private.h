@@ -86,23 +86,4 @@ qp_wqe_psns(const struct qp *qp, const struct swqe *wqe)
     return PV_UNLIKELY(wqe_is_local(wqe)) ? 0 : qp_n_psns(qp, wqe->length);
 }
 
-/* Puts 'qp' on the list of responders that lane_flush() looks at.  A request
- * that carries the acknowledgement leaves it there. */
-static inline void
-responder_enlist(struct qp *qp, struct lane *lane)
-{
-    if (PV_UNLIKELY(list_is_empty(&qp->resp.ack_node))) {
-        list_push_back(&lane->ack_list, &qp->resp.ack_node);
-    }
-}
-
-/* Makes an ACK due, even if it says nothing new. */
-static inline void
-responder_owe(struct qp *qp)
-{
-    qp->resp.again = true;
-    qp_lane(qp)->ack_is_awaited = true;
-    responder_enlist(qp, qp_lane(qp));
-}
-
 #endif /* lib/verbs/qp-private.h */

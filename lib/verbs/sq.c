@@ -200,26 +200,6 @@ first_not_begun(const struct qp *qp, uint32_t *psnp)
     return i;
 }
 
-/* 'qp', whose lane is held, waits for the ACK of a request that may be
- * unsignaled.  From now on the lane's peer sends each ACK soon, and wakes this
- * end for it. */
-void
-sq_await_acks(struct qp *qp)
-{
-    struct lane *lane = qp_lane(qp);
-    struct transport_lane *t = lane->transport;
-
-    if (t && PV_UNLIKELY(t->ignores_acks)) {
-        t->ignores_acks = false;
-        if (lane->stream.fd >= 0) {
-            responder_owe(qp);          /* Any message tells the peer. */
-        } else {
-            t->ops->set_asleep(t, true);
-        }
-        device_kick(lane->device);
-    }
-}
-
 /* 'qp', whose lane is held, is about to move: of what it has begun only the
  * segments that were sent are repeated here, if need be; or, 'whole', all of
  * it is sent, for where it goes nobody could go on in the middle. */
@@ -233,7 +213,7 @@ sq_hold(struct qp *qp, bool whole)
         first_not_begun(qp, &r->hold_psn);
     }
     if (r->tail != r->sent) {
-        sq_await_acks(qp);
+        lane_await_acks(qp_lane(qp));
     }
 }
 
@@ -250,7 +230,7 @@ sq_drain(struct qp *qp)
     if (r->tail == r->held_from) {
         sq_drained(qp);
     } else {
-        sq_await_acks(qp);
+        lane_await_acks(qp_lane(qp));
     }
 }
 
@@ -321,7 +301,7 @@ sq_local_run(struct qp *qp, struct swqe *wqe, struct cq_poller *poller)
             sq_pull(qp);
         }
     } else {
-        sq_await_acks(qp);
+        lane_await_acks(qp_lane(qp));
     }
     return 0;
 }

@@ -35,7 +35,6 @@ void sq_start(struct qp *, uint32_t psn);
 uint64_t sq_ack_timeout_ns(const struct qp *);
 uint64_t sq_ask_interval_ns(const struct qp *);
 
-void sq_await_acks(struct qp *);
 void sq_hold(struct qp *, bool whole);
 void sq_drain(struct qp *);
 void sq_drained(struct qp *);

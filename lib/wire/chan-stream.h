@@ -28,10 +28,9 @@
  * soon as there is room, so a receiver that sleeps need not be woken for each
  * packet.  A hint, 0 where in doubt.
  *
- * A message with at most CHAN_STREAM_SHORT bytes of payload has no such hint.
- * There CHAN_STREAM_PATIENT says that its sender waits for no ACK of a request
- * without CHAN_ACK_REQ, until it sends a message without that bit.  Libraries
- * up to 0.7.0 neither set nor read it.
+ * The hint is ignored in a message with at most 4 KiB of payload, where
+ * release 0.8.0 sets its lowest bit.  That release delays its ACKs for a peer
+ * that does the same, so the hint must be 0 there.
  *
  * In a message with payload, bit 63 of w1, CHAN_STREAM_ASK, is ignored.  With
  * it, libraries before 0.7.0 ask for a RECEIPT, for which they do not wait.
@@ -67,9 +66,6 @@
 #define CHAN_STREAM_MORE_AT 11
 
 #define CHAN_STREAM_ASK (UINT64_C(1) << 63)
-
-#define CHAN_STREAM_SHORT 4096
-#define CHAN_STREAM_PATIENT (UINT64_C(1) << 24)
 
 /* Returns how many bytes follow a message with 'w1' at least. */
 static inline uint32_t

@@ -10,7 +10,6 @@
 #include "base/pages.h"
 #include "conformance/harness/conf-mw.h"
 #include "verbs/device-private.h"
-#include "verbs/sq.h"
 #include "wire/chan-shm.h"
 
 #define KIB ((size_t) 1024)
@@ -181,44 +180,29 @@ test_idle_ack_lets_a_bad_request_fail(void)
     REQUIRE(conf_expect(p.a, 3, WC_LOC_PROT_ERR));
 }
 
-static bool
-peer_ignores_acks(struct qp *qp)
-{
-    qp_lock(qp);
-    bool ignores = qp_lane(qp)->transport->peer_ignores_acks;
-    qp_unlock_idle(qp);
-    return ignores;
-}
-
-/* Holds the send queue as a move does, if a request lacks its ACK. */
-static bool
-hold_if_unacked(struct qp *qp)
-{
-    qp_lock(qp);
-    bool is_unacked = qp->sq.tail != qp->sq.sent;
-    if (is_unacked) {
-        sq_hold(qp, false);
-    }
-    qp_unlock_idle(qp);
-    return is_unacked;
-}
-
-/* On a stream the target holds such an ACK back, so it has to be told. */
+/* A request that was executed 20 ms ago is not flushed.  A busy machine may
+ * delay an ACK for longer, but not in each round. */
 static void
-test_idle_ack_is_asked_for_by_a_move(void)
+test_idle_ack_precedes_a_disconnect(void)
 {
     const struct conf_wr wr = { .opcode = WR_RDMA_WRITE };
-    struct conf_pair p;
+    const struct qp_attr error = { .state = QPS_ERR };
+    struct conf_opts opts = conf_default_opts();
+    bool is_flushed = true;
 
-    REQUIRE(post_unsignaled(&p) && peer_ignores_acks(p.qb));
-    for (int tries = 0; !hold_if_unacked(p.qa); tries++) {
-        REQUIRE(tries < 100 && !conf_post(p.qa, &wr));
+    opts.sig_all = false;
+    for (int i = 0; i < 10 && is_flushed; i++) {
+        struct conf_pair p;
+        struct wc wc;
+
+        REQUIRE(conf_pair_open(&p, &opts) && conf_roundtrip(&p));
+        usleep(30000);
+        REQUIRE(!conf_post(p.qa, &wr));
+        usleep(20000);
+        REQUIRE(!qp_modify(p.qa, &error, QP_STATE));
+        is_flushed = conf_poll(p.a, p.a->cq, 1, &wc) != 0;
     }
-    CONF_WHILE (conf_ms(2000), peer_ignores_acks(p.qb)) {
-        usleep(1000);
-    }
-    REQUIRE(!peer_ignores_acks(p.qb));
-    REQUIRE(conf_roundtrip(&p) && !peer_ignores_acks(p.qb));
+    REQUIRE(!is_flushed);
 }
 
 /* More requests than the ring has room for ACKs, each after the last ACK. */
@@ -291,7 +275,7 @@ const struct conf_case idle_cases[] = {
     CASE(test_idle_ack_lets_a_local_request_complete, ON_TCP),
     CASE(test_idle_ack_lets_a_bad_request_fail, ON_MEMCPY),
     CASE(test_idle_ack_lets_a_bad_request_fail, ON_TCP),
-    CASE(test_idle_ack_is_asked_for_by_a_move, ON_TCP),
+    CASE(test_idle_ack_precedes_a_disconnect, ON_TCP),
     CASE(test_idle_acks_do_not_fill_the_ring, ON_MEMCPY | NOT_DIRECT),
     CASE(test_idle_dead_lanes_are_not_visited, ON_MEMCPY),
     { 0 },
