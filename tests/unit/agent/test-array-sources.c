@@ -82,6 +82,14 @@ test_array_sources(void)
         { 1, { { 1, OWN, ROUTE(16, .is_hosts_device = true) },
                { 9, OWN, ROUTE(16) } }, NONE, 0 },
 
+        /* A rule hides the longer prefix, also for another VLAN. */
+        { 1, { { 1, OWN, ROUTE(DEFAULT, .is_hosts_source = true) },
+               { 9, OWN, ROUTE(24, .is_hidden = true) } }, NONE, 0 },
+        { 1, { { 1, OTHER, ROUTE(DEFAULT, .is_hosts_source = true) },
+               { 9, OWN, ROUTE(24, .is_hidden = true) } }, NONE, 0 },
+        { 1, { { 1, OWN, ROUTE(8, .is_hidden = true) },
+               { 9, OWN, ROUTE(NONE) } }, NONE, 0 },
+
         /* What release 0.7.0 reaches, it reaches in the same way. */
         { 8, { { 1, OWN, ROUTE(NONE) }, { 8, OWN, ROUTE(NONE) } }, NONE, 0 },
         { 1, { { 1, OWN, ROUTE(NONE) }, { 9, OTHER, ROUTE(DEFAULT) } },

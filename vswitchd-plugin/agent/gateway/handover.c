@@ -78,7 +78,8 @@ find_way(const struct port *vm, const struct in6_addr *array)
     }
     array_sources_find(registry_get_view(), &vm->path, array->s6_addr,
                        &sources);
-    return sources.all[0].has_route ? HANDOVER_ROUTED : HANDOVER_NO_ROUTE;
+    return array_source_has_route(&sources.all[0]) ? HANDOVER_ROUTED
+                                                   : HANDOVER_NO_ROUTE;
 }
 
 /* Adds the 'n' 'paths' of 'gateway' to the handover of 'vm'.  Frees them. */

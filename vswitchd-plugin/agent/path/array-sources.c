@@ -87,9 +87,23 @@ consider(const struct path_view *view, const struct path_native *array,
         return;
     }
     insert(sources, (struct array_source) {
-        uplink, gid, route.prefix_len >= 0,
+        uplink, gid, route,
         rank(&route, is_own_vlan, count_common_bits(gid->raw, array->gid)),
     });
+}
+
+static void
+prefer_hosts_source(struct array_sources *sources)
+{
+    for (size_t i = 1; i < sources->n; i++) {
+        const struct array_source one = sources->all[i];
+
+        if (one.route.is_hosts_source) {
+            memmove(&sources->all[1], &sources->all[0], i * sizeof one);
+            sources->all[0] = one;
+            return;
+        }
+    }
 }
 
 /* 'port' is of this host, or is to count as such. */
@@ -111,5 +125,9 @@ array_sources_find(const struct path_view *view, const struct path_port *port,
         for (size_t j = 0; is_usable && j < u->n_gids; j++) {
             consider(view, native, u, &u->gids[j], sources);
         }
+    }
+    if (sources->n && sources->all[0].route.is_hidden
+        && sources->all[0].route.prefix_len > 0) {
+        prefer_hosts_source(sources);
     }
 }

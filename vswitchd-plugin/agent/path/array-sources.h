@@ -16,6 +16,9 @@
  *      array for a neighbour;
  *   4. one on another VLAN with a default route.
  *
+ * Prefixes of different tables do not compare.  So if a rule hides the best
+ * one's route, the address that the host itself would use is better.
+ *
  * Another VLAN does not count if the array's address is admitted there too,
  * since tenants may use one address for different arrays.  An array with
  * "wire-vlan" is reached only on that VLAN, which then stands for the port's.
@@ -30,7 +33,7 @@
 struct array_source {
     const struct path_uplink *uplink;
     const struct hca_gid *gid;  /* One of the uplink's. */
-    bool has_route;
+    struct path_route route;
     unsigned int rank;          /* A higher one is better. */
 };
 
@@ -41,6 +44,12 @@ struct array_sources {
     int shunned_vlan;           /* Has a route, but the address is admitted
                                  * there too; or -1. */
 };
+
+static inline bool
+array_source_has_route(const struct array_source *source)
+{
+    return source->route.prefix_len >= 0;
+}
 
 void array_sources_find(const struct path_view *, const struct path_port *,
                         const uint8_t array[16], struct array_sources *);

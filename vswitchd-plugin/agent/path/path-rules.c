@@ -612,7 +612,7 @@ decide_gateway(struct path_query *q, struct path_decision *d)
                          "%s from %s%s, only for a pvrdma-vm of the VMs' user "
                          "and of 0.7.0 or later", best->uplink->name,
                          format_address(best->gid->raw).text,
-                         best->has_route ? ""
+                         array_source_has_route(best) ? ""
                          : " (no route leaves by an uplink, so the array must "
                            "be a neighbour; see \"ip route\")");
 }

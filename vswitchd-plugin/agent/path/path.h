@@ -120,6 +120,7 @@ struct path_native {
 /* The host's route from one of its addresses to an array. */
 struct path_route {
     int prefix_len;             /* 0: a default route; -1: there is none. */
+    bool is_hidden;             /* It counts only if its device is named. */
     bool is_hosts_device;       /* The host itself would leave by it... */
     bool is_hosts_source;       /* ...and from that address. */
 };

@@ -234,7 +234,7 @@ source_to_json(const struct port *port, const uint8_t array[16])
     json_object_put_string(json, "source",
                            format_address(sources.all[0].gid->raw, text));
     json_object_put(json, "routed",
-                    json_boolean_create(sources.all[0].has_route));
+                    json_boolean_create(array_source_has_route(sources.all)));
     return json;
 }
 

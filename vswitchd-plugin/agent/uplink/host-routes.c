@@ -134,8 +134,10 @@ find(const struct question *q)
     if ((bound.type == RTN_UNICAST || bound.type == RTN_LOCAL)
         && (!bound.ifindex || bound.ifindex == ifindex)) {
         struct answer free_ = ask(q->to, NULL, 0, false);
+        struct answer unbound = ask(q->to, q->from, 0, true);
 
         route.prefix_len = bound.prefix_len;
+        route.is_hidden = unbound.ifindex && unbound.ifindex != ifindex;
         route.is_hosts_device = free_.ifindex == ifindex;
         route.is_hosts_source = !memcmp(free_.source, q->from, sizeof q->from);
     }
@@ -233,6 +235,7 @@ host_routes_run(void)
         struct path_route route = find(&e->question);
 
         changed = changed || route.prefix_len != e->route.prefix_len
+                  || route.is_hidden != e->route.is_hidden
                   || route.is_hosts_device != e->route.is_hosts_device
                   || route.is_hosts_source != e->route.is_hosts_source;
         e->route = route;
