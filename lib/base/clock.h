@@ -22,4 +22,11 @@ clock_now_ns(void)
     return (uint64_t) ts.tv_sec * 1000000000 + ts.tv_nsec;
 }
 
+/* The same in milliseconds. */
+static inline int64_t
+clock_now_ms(void)
+{
+    return (int64_t) (clock_now_ns() / CLOCK_NS_PER_MS);
+}
+
 #endif /* lib/base/clock.h */

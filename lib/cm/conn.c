@@ -349,11 +349,19 @@ handle_failure(struct cm_conn *conn, const struct port_msg_cm *in,
      * its return must not count for that connection. */
     bool counts = msg->kind == CM_MSG_REQ ? conn->state == CM_REQ_SENT
                                           : same(conn->peer, in->peer);
+    bool has_no_keeps = conn->state == CM_ESTABLISHED
+                        && cm_conn_is_redirected(conn);
 
-    if (counts && in->error != ENOBUFS
-        && (in->error == ECONNREFUSED || !knows_peer(conn)
-            || conn->state == CM_DREQ_SENT
-            || ++conn->n_failed >= MAX_FAILED)) {
+    if (!counts) {
+        return;
+    }
+    if (has_no_keeps && in->error != ECONNREFUSED
+        && !(in->hdr.flags & PORT_CM_NO_PORT)) {
+        conn->owes_keep = true;         /* The peer may have ended. */
+    } else if (in->error != ENOBUFS
+               && (in->error == ECONNREFUSED || !knows_peer(conn)
+                   || conn->state == CM_DREQ_SENT || has_no_keeps
+                   || ++conn->n_failed >= MAX_FAILED)) {
         end(conn, CM_EVENT_UNREACHABLE, (int) in->error);
     }
 }

@@ -61,7 +61,8 @@ struct cm_conn {
     bool datagram;              /* It ends with the REP. */
 
     uint8_t state;              /* enum cm_state. */
-    bool owes_keep;             /* At the next tick, after a wrong sum. */
+    bool owes_keep;             /* At the next tick: a sum was wrong, or the
+                                 * only KEEP has come back. */
     uint8_t n_failed;           /* Undelivered since the peer was heard. */
     uint32_t n_ticks;           /* Spent in 'state', or since its last sum. */
     struct cm_msg sent;         /* The last REQ, REP, REJ or DREQ. */
@@ -158,13 +159,20 @@ void cm_conn_resume(struct cm_conn *);
 bool cm_conn_joins(const struct cm_conn *, const uint8_t own_gid[16],
                    const uint8_t peer_gid[16]);
 
+/* Is the passive end of 'conn' a gateway? */
+static inline bool
+cm_conn_is_redirected(const struct cm_conn *conn)
+{
+    return (conn->active ? conn->sent.flags : conn->heard.flags)
+           & CM_MSG_REDIRECTED;
+}
+
 /* Does 'conn' need no cm_conn_tick() for now?  See CM_MSG_REDIRECTED. */
 static inline bool
 cm_conn_rests(const struct cm_conn *conn)
 {
-    return conn->state == CM_ESTABLISHED
-           && (conn->active ? conn->sent.flags : conn->heard.flags)
-              & CM_MSG_REDIRECTED;
+    return conn->state == CM_ESTABLISHED && cm_conn_is_redirected(conn)
+           && !conn->owes_keep;
 }
 
 /* Is a connection in 'state' being set up? */

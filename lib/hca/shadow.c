@@ -493,12 +493,19 @@ state_changes(struct qp *qp)
     express_chill(qp_express(qp));
 }
 
+static int
+get_rq_psn(const struct qp *qp, uint32_t *psnp)
+{
+    return hca_qp_rq_psn(qp->shadow->hca, psnp);
+}
+
 const struct offload_ops shadow_ops = {
     .qp = &qp_ops,
     .control = control,
     .send_datagram = shadow_ud_send,
     .has_datagrams = shadow_ud_is_sending,
     .state_changes = state_changes,
+    .get_rq_psn = get_rq_psn,
     .progress = shadow_progress,
     .prepare_sleep = shadow_prepare_sleep,
     .die = die,

@@ -174,6 +174,9 @@ struct offload_ops {
     /* The state of a QP on the lane is about to be set. */
     void (*state_changes)(struct qp *);
 
+    /* Stores the PSN that a QP expects next.  Returns 0 or an errno. */
+    int (*get_rq_psn)(const struct qp *, uint32_t *psnp);
+
     /* Takes completions.  Returns how many there were. */
     unsigned int (*progress)(struct lane *, struct cq_poller *);
 

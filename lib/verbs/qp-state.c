@@ -507,6 +507,21 @@ qp_is_native(const struct qp *qp)
     return native;
 }
 
+/* Stores a number that changes with each request that 'qp' executes for its
+ * peer.  Returns false if there is none: after a reset, or on an adapter that
+ * does not tell. */
+bool
+qp_get_rq_psn(struct qp *qp, uint32_t *psnp)
+{
+    qp_lock(qp);
+    *psnp = qp->resp.psn;
+    bool is_known = atomic_load(&qp->state) >= QPS_RTR
+                    && (qp->bound != QP_OFFLOADED
+                        || !qp_lane(qp)->offload->get_rq_psn(qp, psnp));
+    qp_unlock(qp);
+    return is_known;
+}
+
 /* Copies the attributes and the state of 'qp' to '*attr'. */
 void
 qp_query(struct qp *qp, struct qp_attr *attr)

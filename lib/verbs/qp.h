@@ -371,6 +371,7 @@ void qp_modify_async(struct qp *, const struct qp_attr *, uint32_t mask,
 const char *qp_modify_fault(struct qp *, const struct qp_attr *,
                             uint32_t mask);
 bool qp_is_native(const struct qp *);
+bool qp_get_rq_psn(struct qp *, uint32_t *psnp);
 void qp_query(struct qp *, struct qp_attr *);
 void qp_doorbell(struct qp *);
 

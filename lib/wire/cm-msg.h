@@ -138,6 +138,13 @@ struct cm_msg {
  * side of the gateway ends it if the guest falls silent. */
 #define CM_MSG_REDIRECTED 64
 
+/* In the REP to such a REQ: the gateway has left the array before it sends a
+ * DREP, a DREQ or a REJ.  It also leaves the array by itself if a write is
+ * open, and the guest's QP has answered no request of the last CM_LOST_MS. */
+#define CM_MSG_FENCES 128
+
+#define CM_LOST_MS 3000
+
 #define CM_MSG_TARGET_OFS 56
 
 /* What the guest has asked for. */

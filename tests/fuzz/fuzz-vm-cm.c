@@ -11,6 +11,7 @@
 #include <arpa/inet.h>
 #include <errno.h>
 
+#include "frontend/vm/net/cm-fence.h"
 #include "frontend/vm/net/cm-mad.h"
 #include "frontend/vm/net/cm-proxy.h"
 #include "frontend/vm/state/state.h"
@@ -137,6 +138,17 @@ reload(struct cm_proxy *proxy)
     free(after.bytes);
 }
 
+/* The guest stops all QPs.  That was long ago, so the saved time is fixed. */
+static void
+stop_all(struct cm_proxy *proxy, bool waits)
+{
+    bool gave_up = false;
+
+    cm_fence_stop(proxy, CM_FENCE_ALL, -CM_FENCE_MS);
+    FUZZ_CHECK(!waits || !cm_fence_run(proxy, CM_FENCE_ALL, INT64_MAX / 2,
+                                       &gave_up));
+}
+
 static void
 step(struct cm_proxy *proxy, struct fuzz_input *in)
 {
@@ -159,6 +171,11 @@ step(struct cm_proxy *proxy, struct fuzz_input *in)
         break;
     case 4:
         back.error = errors[how % 3];
+        if (how >= 24) {
+            back.hdr.flags = PORT_CM_REDIRECT;
+            back.service = 1;
+            memcpy(back.peer, ids[how & 1], sizeof back.peer);
+        }
         cm_proxy_from_peer(proxy, &back);
         FUZZ_CHECK(n_sent <= 1);
         break;
@@ -171,13 +188,16 @@ step(struct cm_proxy *proxy, struct fuzz_input *in)
         peer_gone(proxy, how);
         break;
     default:
-        if (how) {
+        if (how >= 30) {
+            stop_all(proxy, how & 1);
+        } else if (how) {
             struct cm_proxy_rtr rtr = { 0, 1, NULL };
 
             cm_proxy_correct_rtr(proxy, 0, ids[how & 1], 0, &rtr);
             FUZZ_CHECK(rtr.rq_psn < 1 << 24);
             FUZZ_CHECK(rtr.path_mtu >= 1 && rtr.path_mtu <= 5);
         } else {
+            stop_all(proxy, true);
             cm_proxy_reset(proxy);
             FUZZ_CHECK(!cm_proxy_again(proxy, false));
         }
@@ -192,10 +212,18 @@ is_native_qp(void *aux, uint32_t qpn)
     return qpn & 1;
 }
 
+static bool
+get_rq_psn(void *aux, uint32_t qpn, uint32_t *psnp)
+{
+    *psnp = qpn;
+    return qpn & 1;
+}
+
 int
 LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    static const struct cm_proxy_ops ops = { to_guest, to_peer, is_native_qp };
+    static const struct cm_proxy_ops ops = { to_guest, to_peer, is_native_qp,
+                                             get_rq_psn };
     struct cm_proxy *proxy = cm_proxy_create(&ops, NULL);
     struct fuzz_input in = { data, size };
 
@@ -209,6 +237,7 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     for (uint8_t how = 0; how < 4; how++) {
         peer_gone(proxy, how);
     }
+    stop_all(proxy, true);
     for (int i = 0; cm_proxy_again(proxy, false); i++) {
         FUZZ_CHECK(i < 30);
     }

@@ -115,6 +115,7 @@ ucma_accept(struct ucma_id *id, uint64_t uid,
     id->uid = uid ? uid : id->uid;
 
     struct cm_msg rep = make_msg(id, param, ece);
+    rep.flags = cm_conn_is_redirected(&id->conn) ? CM_MSG_FENCES : 0;
     cm_conn_reply(&id->conn, &rep);
     return 0;
 }
@@ -132,8 +133,8 @@ ucma_reject(struct ucma_id *id, const void *private_data, uint8_t size,
     return 0;
 }
 
-/* Only an established connection has anything to do here.  In the other states
- * after a request the kernel succeeds, too. */
+/* Only an established connection, or one that owes its DREP, has anything to
+ * do here.  In the other states after a request the kernel succeeds, too. */
 int
 ucma_disconnect(struct ucma_id *id)
 {
@@ -141,6 +142,8 @@ ucma_disconnect(struct ucma_id *id)
         return EINVAL;
     } else if (id->conn.state == CM_ESTABLISHED) {
         cm_conn_disconnect(&id->conn);
+    } else if (id->conn.state == CM_DREQ_RECEIVED) {
+        cm_conn_finish(&id->conn, 0);
     }
     if (!id->disconnects
         && (id->conn.state == CM_REP_SENT
@@ -190,6 +193,8 @@ ucma_leave(struct ucma_id *id)
                                                    : CM_REJ_CONSUMER, NULL, 0);
     } else if (id->conn.state == CM_ESTABLISHED) {
         cm_conn_disconnect(&id->conn);
+    } else if (id->conn.state == CM_DREQ_RECEIVED) {
+        cm_conn_finish(&id->conn, 0);
     }
     cm_conn_enter(&id->conn, CM_CLOSED);
     cm_table_remove(&id->conn);

@@ -248,6 +248,15 @@ handle_event(struct cm_conn *conn, const struct cm_event *event)
     struct ucma_id *id = id_cast(conn);
     enum cm_state was = event->was;
 
+    /* However a gateway's connection ends, no DREP may leave before the
+     * gateway has called rdma_disconnect().  See CM_MSG_FENCES. */
+    bool owes_drep = cm_conn_is_redirected(conn) && conn->state > CM_DREQ_SENT
+                     && (was == CM_REP_SENT || was == CM_ESTABLISHED
+                         || was == CM_DREQ_RECEIVED);
+    if (owes_drep) {
+        cm_conn_enter(conn, CM_DREQ_RECEIVED);
+    }
+
     switch (event->kind) {
     case CM_EVENT_WAIT:
         break;
@@ -261,7 +270,9 @@ handle_event(struct cm_conn *conn, const struct cm_event *event)
         ucma_established(id);
         break;
     case CM_EVENT_DREQ:
-        cm_conn_finish(conn, 0);
+        if (!owes_drep) {
+            cm_conn_finish(conn, 0);
+        }
         if (was == CM_REP_SENT) {
             post(id, UCMA_CONNECTED, 0);
             was = CM_ESTABLISHED;

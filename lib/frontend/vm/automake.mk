@@ -63,6 +63,8 @@ libpvrdma_vm_la_SOURCES = \
 	lib/frontend/vm/migration/report.h \
 	lib/frontend/vm/migration/throttle.c \
 	lib/frontend/vm/migration/throttle.h \
+	lib/frontend/vm/net/cm-fence.c \
+	lib/frontend/vm/net/cm-fence.h \
 	lib/frontend/vm/net/cm-mad.c \
 	lib/frontend/vm/net/cm-mad.h \
 	lib/frontend/vm/net/cm-proxy-private.h \
@@ -90,6 +92,7 @@ libpvrdma_vm_la_SOURCES = \
 	lib/frontend/vm/objects/vm-object.c \
 	lib/frontend/vm/objects/vm-qp.c \
 	lib/frontend/vm/objects/vm-srq.c \
+	lib/frontend/vm/objects/vm-stop.c \
 	lib/frontend/vm/pci.c \
 	lib/frontend/vm/poller/batch.h \
 	lib/frontend/vm/poller/pace.c \

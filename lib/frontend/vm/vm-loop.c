@@ -394,6 +394,7 @@ vm_device_serve(struct vm_device *dev, int fd, int listen_fd,
             timeout_ms = DEFERRED_MS;
         }
         timeout_ms = vm_roce_run_timer(dev, timeout_ms);
+        timeout_ms = command_run_held(dev, timeout_ms);
         if (!error && sources[LEAVE].revents && quiesce_read_request(dev)) {
             vm_device_log(dev, "the main process of pvrdma-vm has died, so "
                           "the device cannot be reloaded or replaced; migrate "

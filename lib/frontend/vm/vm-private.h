@@ -173,6 +173,7 @@ struct vm_request {
     int error;                  /* The core's result, with 'done'. */
     _Atomic bool done;          /* The core has ended 'op'. */
     unsigned int n_tries;       /* QP numbers that were in use. */
+    int hold_ms;                /* With 'done': until the next look, or 0. */
 };
 
 /* One of the two rings by which the guest is told why it was interrupted. */
@@ -344,6 +345,7 @@ struct control_op *command_defer(struct vm_object *);
 /* objects/command.c */
 int command_execute(struct vm_device *);
 void command_run(struct vm_device *);
+int command_run_held(struct vm_device *, int timeout_ms);
 void command_cancel(struct vm_device *);
 void command_postpone(struct vm_device *);
 void command_resume(struct vm_device *);
@@ -401,6 +403,7 @@ int vm_srq_destroy(struct vm_object *);
 int vm_qp_create(struct vm_device *);
 int vm_qp_finish(struct vm_object *, void *core, int error);
 int vm_qp_modify(struct vm_object *);
+int vm_qp_hold_modify(struct vm_object *);
 int vm_qp_finish_modify(struct vm_object *, void *core, int error);
 int vm_qp_query(struct vm_object *);
 int vm_qp_destroy(struct vm_object *);
@@ -423,6 +426,11 @@ vm_qp_state(const struct vm_qp *qp)
 {
     return qp->core ? atomic_load(&qp->core->state) : qp->attr.state;
 }
+
+/* objects/vm-stop.c */
+int vm_stop_run(struct vm_device *, uint32_t qpn);
+void vm_stop_before_destroy(struct vm_qp *);
+void vm_stop_before_reset(struct vm_device *);
 
 /* rings/vm-wqe.c */
 int vm_wqe_pull_send(struct vm_qp *, struct swqe *);

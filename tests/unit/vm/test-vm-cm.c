@@ -11,6 +11,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "frontend/vm/net/cm-fence.h"
 #include "frontend/vm/net/cm-proxy.h"
 #include "support/cunit-run.h"
 #include "support/poke.h"
@@ -73,6 +74,16 @@ is_native_qp(void *aux, uint32_t qpn)
     return qpn == native_qpn;
 }
 
+/* Of the guest's QPs from GUEST_QPN on.  0: it is not known. */
+static uint32_t rq_psns[3];
+
+static bool
+get_rq_psn(void *aux, uint32_t qpn, uint32_t *psnp)
+{
+    *psnp = rq_psns[qpn - GUEST_QPN];
+    return *psnp;
+}
+
 static void
 drain(void)
 {
@@ -89,7 +100,8 @@ quiet(void)
 static void
 start(void)
 {
-    static const struct cm_proxy_ops ops = { to_guest, to_peer, is_native_qp };
+    static const struct cm_proxy_ops ops = { to_guest, to_peer, is_native_qp,
+                                             get_rq_psn };
 
     cm_proxy_destroy(proxy);
     proxy = cm_proxy_create(&ops, NULL);
@@ -1025,6 +1037,163 @@ test_cm_late_redirections(void)
     }
 }
 
+/* Connects the guest's QP GUEST_QPN + 'queue' as that queue of NVMe.  The
+ * agent names 'gateway'.  Returns where the request went. */
+static const uint8_t *
+connect_queue(int queue, const uint8_t gateway[16], uint8_t flags)
+{
+    static uint8_t chosen[16];
+
+    begin_req(GUEST_ID + queue);
+    put(32, 4, (GUEST_QPN + queue) << 8 | 3);
+    put(140 + 36, 4, queue << 8);
+    send_mad();
+    CU_ASSERT(peer_gets(CM_MSG_REQ));
+    number = ntohl(msg.from);
+
+    struct port_msg_cm in = out;
+    in.hdr.flags = PORT_CM_REDIRECT;
+    memcpy(in.peer, gateway, sizeof in.peer);
+    cm_proxy_from_peer(proxy, &in);
+    memcpy(chosen, msgs[n_msgs_seen % QUEUE].peer_gid, sizeof chosen);
+
+    struct cm_msg rep = peer_msg(CM_MSG_REP);
+    rep.flags = flags;
+    in = wrap(rep);
+    memcpy(in.peer_gid, chosen, sizeof in.peer_gid);
+    cm_proxy_from_peer(proxy, &in);
+    guest_says(RTU);
+    drain();
+    return chosen;
+}
+
+/* The gateway has the array's address, so that the helpers fit. */
+static void
+start_gateway(int n_queues, uint8_t flags)
+{
+    start();
+    for (int i = 0; i < n_queues; i++) {
+        rq_psns[i] = 1;
+        connect_queue(i, peer, flags);
+    }
+}
+
+/* Stops a QP at 'now_ms'.  Returns the time at which that completes. */
+static int64_t
+stop_at(int queue, int64_t now_ms)
+{
+    bool gave_up = false;
+
+    cm_fence_stop(proxy, GUEST_QPN + queue, now_ms);
+    for (int ms; (ms = cm_fence_run(proxy, GUEST_QPN + queue, now_ms,
+                                    &gave_up));) {
+        now_ms += ms;
+    }
+    return now_ms;
+}
+
+static void
+test_cm_stop_waits_for_the_gateway(void)
+{
+    static const struct {
+        int kind, error;
+        uint8_t flags;
+        bool has_left;
+    } rows[] = {
+        { CM_MSG_DREP, 0, CM_MSG_FENCES, true }, { CM_MSG_DREP, 0, 0, false },
+        { CM_MSG_DREQ, 0, 0, true }, { CM_MSG_REJ, 0, 0, true },
+        { CM_MSG_KEEP, 0, CM_MSG_FENCES, false },
+        { 0, ECONNREFUSED, CM_MSG_FENCES, true },
+        { 0, EHOSTUNREACH, CM_MSG_FENCES, false },
+        { 0, ENOBUFS, CM_MSG_FENCES, false },
+    };
+
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        start_gateway(1, rows[i].flags);
+        cm_fence_stop(proxy, GUEST_QPN, 0);
+        CHECK_ROW(i, answers(0, CM_MSG_DREQ), true);
+        if (rows[i].kind) {
+            peer_says(rows[i].kind);
+        } else {
+            bounce(rows[i].error);
+        }
+        CHECK_ROW(i, stop_at(0, 1) == (rows[i].has_left ? 1 : CM_FENCE_MS),
+                  true);
+    }
+
+    /* The guest's DREQ was lost long ago, and its QP has gone on. */
+    start_gateway(1, CM_MSG_FENCES);
+    guest_says(DREQ);
+    tick(40);
+    CU_ASSERT(stop_at(0, 0) == CM_FENCE_MS);
+    tick(1);
+    CU_ASSERT(!cm_proxy_again(proxy, false));
+
+    start_established();
+    CU_ASSERT(stop_at(0, 0) == 0 && quiet());
+}
+
+static void
+test_cm_stop_ends_the_connection(void)
+{
+    for (int guest_is_first = 0; guest_is_first < 2; guest_is_first++) {
+        start_gateway(1, CM_MSG_FENCES);
+        cm_fence_stop(proxy, GUEST_QPN, 0);
+        drain();
+        if (guest_is_first) {
+            guest_says(DREQ);
+        }
+        CU_ASSERT(quiet());
+        peer_says(CM_MSG_DREP);
+        CU_ASSERT(answers(guest_is_first ? DREP : 0, 0));
+        tick(2);
+        CU_ASSERT(answers(guest_is_first ? 0 : DREQ, 0));
+    }
+}
+
+/* A QP that has had a request meanwhile has renewed the gateway's lease. */
+static void
+test_cm_silent_gateway_is_awaited_once(void)
+{
+    start_gateway(3, CM_MSG_FENCES);
+
+    int64_t now_ms = stop_at(0, 0);
+    rq_psns[2]++;
+    now_ms = stop_at(1, now_ms);
+    CU_ASSERT(now_ms >= CM_FENCE_MS && now_ms <= CM_FENCE_MS + 250);
+    CU_ASSERT(stop_at(2, now_ms) >= 2 * (int64_t) CM_FENCE_MS);
+}
+
+static void
+test_cm_io_queues_follow_their_admin_queue(void)
+{
+    start();
+    CU_ASSERT(!memcmp(connect_queue(0, peer6, CM_MSG_FENCES), peer6, 16));
+    CU_ASSERT(!memcmp(connect_queue(1, own6, CM_MSG_FENCES), peer6, 16));
+    cm_fence_stop(proxy, GUEST_QPN, 0);
+    drain();
+    CU_ASSERT(!memcmp(connect_queue(2, own6, CM_MSG_FENCES), own6, 16));
+}
+
+/* It has no periodic KEEPs that would find a dead gateway. */
+static void
+test_cm_asks_for_a_gateway_again(void)
+{
+    start_gateway(1, CM_MSG_FENCES);
+    cm_proxy_again(proxy, true);
+    for (int i = 0; i < 40; i++) {
+        CU_ASSERT(answers(0, CM_MSG_KEEP));
+        bounce(i % 2 ? ENOBUFS : EHOSTUNREACH);
+        tick(1);
+    }
+    CU_ASSERT(answers(0, CM_MSG_KEEP));
+    tick(1);
+    CU_ASSERT(quiet());
+    out.hdr.flags = PORT_CM_NO_PORT;
+    bounce(EHOSTUNREACH);
+    CU_ASSERT(answers(DREQ, 0));
+}
+
 /* A sum counts only for the established connections of its sender. */
 static void
 test_cm_sums_of_others(void)
@@ -1102,6 +1271,11 @@ main(void)
     CU_ADD_TEST(suite, test_cm_values_beyond_bounds);
     CU_ADD_TEST(suite, test_cm_sums_of_others);
     CU_ADD_TEST(suite, test_cm_late_redirections);
+    CU_ADD_TEST(suite, test_cm_stop_waits_for_the_gateway);
+    CU_ADD_TEST(suite, test_cm_stop_ends_the_connection);
+    CU_ADD_TEST(suite, test_cm_silent_gateway_is_awaited_once);
+    CU_ADD_TEST(suite, test_cm_io_queues_follow_their_admin_queue);
+    CU_ADD_TEST(suite, test_cm_asks_for_a_gateway_again);
     CU_ADD_TEST(suite, test_cm_unanswered_dreq);
     int status = cunit_run();
     cm_proxy_destroy(proxy);

@@ -11,6 +11,8 @@
 #include <string.h>
 
 #include "agent/channel/far-held.h"
+#include "agent/cluster/cluster.h"
+#include "agent/cluster/grace-period.h"
 #include "agent/cluster/logical-ports.h"
 #include "agent/cluster/remote-ports.h"
 #include "agent/cm/cm-native.h"
@@ -456,6 +458,14 @@ note_denial(const struct port *port, const char *host,
          "and pvrdma/history there");
 }
 
+/* Does a port that the view lacks not exist?  A database that was made anew
+ * has yet to be filled. */
+static bool
+knows_ports(void)
+{
+    return cluster_is_connected() && !grace_period_is_open();
+}
+
 /* 'msg', which 'end' said, was not delivered. */
 static void
 give_back(struct cm_end *end, const struct port_msg_cm *msg, int error)
@@ -477,7 +487,7 @@ give_back(struct cm_end *end, const struct port_msg_cm *msg, int error)
     note_denial(end->session->port, NULL, msg, error);
     port_msg_init(&out.hdr, PORT_MSG_CM, sizeof out, 0);
     out.error = error;
-    if (error == EHOSTUNREACH && asks
+    if (error == EHOSTUNREACH && (asks || (end->session->vm && knows_ports()))
         && !path_view_has_port(registry_get_view(), msg->peer_gid)) {
         out.hdr.flags = PORT_CM_NO_PORT;
     }

@@ -63,6 +63,20 @@ static void socket_ready(struct event_source *, uint32_t events);
 
 /* Life cycle. */
 
+/* The process 'pid' connects again, so its end is not to be awaited: see
+ * lose_socket(). */
+static void
+kill_lingering(const struct port *port, pid_t pid)
+{
+    struct session *s;
+
+    LIST_FOR_EACH (s, node, &port->sessions) {
+        if (s->socket.fd < 0 && s->pid == pid) {
+            session_kill(s);
+        }
+    }
+}
+
 static void
 session_create(struct port *port, int fd)
 {
@@ -94,6 +108,9 @@ session_create(struct port *port, int fd)
         free(s);
         close(fd);
         return;
+    }
+    if (port->gateway_for) {
+        kill_lingering(port, cred.pid);
     }
     s->pid = cred.pid;
     s->uid = cred.uid;
@@ -174,6 +191,19 @@ session_kill(struct session *s)
         s->dead = true;
         ovs_list_push_back(&dead_sessions, &s->reap_node);
         poll_immediate_wake();
+    }
+}
+
+/* The socket of 's' has failed.  A gateway's peers take the end of its session
+ * for the end of its QPs on the adapter.  The kernel may close those after the
+ * socket, so that session lasts until its process has ended. */
+static void
+lose_socket(struct session *s)
+{
+    if (s->port->gateway_for && s->process.fd >= 0) {
+        close_source(&s->socket);
+    } else {
+        session_kill(s);
     }
 }
 
@@ -446,7 +476,7 @@ flush_queue(struct session *s)
         if (error == EAGAIN) {
             break;
         } else if (error) {
-            session_kill(s);
+            lose_socket(s);
             return;
         }
         drop_packet(s);
@@ -555,7 +585,7 @@ try_send(struct session *s, const void *packet, size_t size, const int fds[],
                 : send_packet(s->socket.fd, packet, size, fds, n_fds);
 
     if (error && error != EAGAIN) {
-        session_kill(s);
+        lose_socket(s);
     }
     return error != EAGAIN;
 }
@@ -703,7 +733,7 @@ receive(struct session *s)
                            MSG_DONTWAIT | MSG_CMSG_CLOEXEC);
     if (size < 0) {
         if (errno != EAGAIN && errno != EINTR) {
-            session_kill(s);
+            lose_socket(s);
         }
         return;
     }
@@ -737,7 +767,7 @@ receive(struct session *s)
     } else if (size) {
         port_observer->message(s, &packet.hdr, fds);
     } else {
-        session_kill(s);
+        lose_socket(s);
     }
     for (size_t i = 0; i < n_fds; i++) {
         if (fds[i] >= 0) {
@@ -756,7 +786,7 @@ socket_ready(struct event_source *source, uint32_t events)
         return;
     }
     if (events & (EPOLLHUP | EPOLLERR)) {
-        session_kill(s);
+        lose_socket(s);
         return;
     }
     if (events & EPOLLOUT) {

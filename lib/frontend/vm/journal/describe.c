@@ -5,6 +5,8 @@
 
 #include <string.h>
 
+#include "base/clock.h"
+#include "endpoint/cm.h"
 #include "frontend/vm/net/cm-proxy-private.h"
 #include "verbs/mr-fast.h"
 #include "verbs/mr.h"
@@ -193,6 +195,61 @@ state_put_objects(struct record_writer *w, const struct vm_device *dev,
                 state_put_object(w, object, may_have_runs);
             }
         }
+    }
+}
+
+static void
+describe_connection(const struct conn *conn, struct state_connection *saved)
+{
+    const struct cm_conn *cm = &conn->cm;
+
+    *saved = (struct state_connection) {
+        .tid = conn->tid, .number = cm->number, .request_key = cm->request_key,
+        .service = cm->service, .peer_number = cm->peer_number,
+        .guest_id = conn->guest_id, .guest_qpn = conn->guest_qpn,
+        .guest_psn = conn->guest_psn, .n_ticks = cm->n_ticks,
+        .n_silent = conn->n_silent, .state = cm->state,
+        .n_failed = cm->n_failed, .active = cm->active,
+        .datagram = cm->datagram, .sent = cm->sent, .heard = cm->heard,
+        .owes_drep = conn->owes_drep, .mad = conn->mad,
+    };
+    memcpy(saved->own_gid, cm->own_gid, sizeof saved->own_gid);
+    memcpy(saved->peer_gid, cm->peer_gid, sizeof saved->peer_gid);
+    memcpy(saved->peer, cm->peer, sizeof saved->peer);
+    if (conn->is_redirected && cm->state >= CM_DREQ_SENT) {
+        saved->fence_ms = cm_fence_save(&conn->fence, clock_now_ms());
+    }
+}
+
+void
+state_put_connection(struct record_writer *w, const struct conn *conn,
+                     uint64_t key)
+{
+    struct state_redirected all;
+    size_t size = conn->is_redirected ? sizeof all : sizeof all.up;
+    void *saved = record_add(w, STATE_CONNECTION, key, size);
+
+    if (saved) {
+        describe_connection(conn, &all.up);
+        memcpy(all.target, conn->target, sizeof all.target);
+        memcpy(saved, &all, size);
+    }
+}
+
+/* Adds what a successor needs to end the connection of 'qp' to a gateway, if
+ * it has one. */
+void
+state_put_fence(struct record_writer *w, const struct vm_qp *qp)
+{
+    const struct vm_device *dev = qp->up.dev;
+    const struct conn *conn = qp->core ? cm_fence_find(dev->gsi.proxy,
+                                                       qp->core->qpn) : NULL;
+    struct state_live_device *saved
+        = conn ? record_add(w, STATE_LIVE_DEVICE, 0, sizeof *saved) : NULL;
+
+    if (saved) {
+        cm_get_name(dev->core, saved->cm_name);
+        state_put_connection(w, conn, qp->up.handle);
     }
 }
 

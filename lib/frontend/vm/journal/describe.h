@@ -14,6 +14,8 @@
 
 #include "frontend/vm/journal/records.h"
 
+struct conn;
+
 void state_describe_device(const struct vm_device *, struct state_device *);
 const struct vm_table *state_table_of(const struct vm_device *,
                                       enum state_kind);
@@ -23,6 +25,9 @@ void state_put_object(struct record_writer *, const struct vm_object *,
                       bool may_have_runs);
 void state_put_objects(struct record_writer *, const struct vm_device *,
                        bool may_have_runs);
+void state_put_connection(struct record_writer *, const struct conn *,
+                          uint64_t key);
+void state_put_fence(struct record_writer *, const struct vm_qp *);
 enum state_version state_version_of(const struct vm_device *);
 
 #endif /* lib/frontend/vm/journal/describe.h */

@@ -59,7 +59,9 @@ enum state_kind {
     STATE_MR,
     STATE_QP,
 
-    /* What traffic has made of that.  A journal has none of these. */
+    /* What traffic has made of that.  Of these a journal has at most the
+     * connections to gateways, keyed by their QPs' handles, and 'cm_name'.  A
+     * loader may ignore them there. */
     STATE_LIVE_DEVICE,          /* struct state_live_device; key 0. */
     STATE_LIVE_CQ,              /* struct state_live_cq. */
     STATE_LIVE_SRQ,             /* struct state_live_srq. */
@@ -167,7 +169,12 @@ struct state_connection {
     uint64_t tid;
     uint32_t number, request_key, service, peer_number;
     uint32_t guest_id, guest_qpn, guest_psn;
-    uint32_t n_ticks, n_silent;
+    uint32_t n_ticks;
+    union {
+        uint32_t n_silent;      /* While it connects. */
+        uint32_t fence_ms;      /* Of one to a gateway that is ending: as
+                                 * cm_fence_save().  A loader may ignore it. */
+    };
     uint8_t state, n_failed, active, datagram;
     uint8_t own_gid[16], peer_gid[16], peer[PORT_CM_ID_SIZE];
     struct cm_msg sent, heard;

@@ -228,6 +228,9 @@ write_anew(struct vm_device *dev)
 
     put_client_and_ranges(&w, dev);
     state_put_objects(&w, dev, true);
+    VM_TABLE_FOR_EACH (const struct vm_qp, qp, &dev->qps) {
+        state_put_fence(&w, qp);
+    }
     write_log(dev, &w, true);
     dev->journal.device_checksum = 0;
 }
@@ -328,10 +331,17 @@ journal_note_object(const struct vm_object *object, bool exists)
     if (!object->dev->journal.keeper) {
         return;
     }
+
+    enum state_kind kind = state_kind_of(object);
     if (exists) {
         state_put_object(&w, object, true);
     } else {
-        record_add(&w, state_kind_of(object), object->handle, 0);
+        record_add(&w, kind, object->handle, 0);
+    }
+    if (kind == STATE_QP && exists) {
+        state_put_fence(&w, (const struct vm_qp *) object);
+    } else if (kind == STATE_QP) {
+        record_add(&w, STATE_CONNECTION, object->handle, 0);
     }
     write_log(object->dev, &w, false);
 }

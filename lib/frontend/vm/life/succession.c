@@ -114,6 +114,9 @@ load_guest(struct vm_device *dev, const struct records *records,
     if (!error && with_objects) {
         error = state_load_objects(dev, records);
     }
+    if (!error) {
+        state_load_fences(dev, saved ? &inner : records);
+    }
     handover_freeze(dev->core);
     free(inner.all);
     return error;

@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "frontend/vm/net/cm-fence.h"
 #include "frontend/vm/state/state.h"
 
 /* The rest of succession_start(), which has to wait while the VM may run
@@ -34,6 +35,9 @@ succession_go_on(struct vm_device *dev)
     }
 
     int error = state_thaw(dev);
+    if (!error && s->origin != ORIGIN_SAVED) {
+        vm_stop_run(dev, CM_FENCE_ALL);
+    }
     error = error ? error : poller_start(&dev->poller);
     if (error) {
         vm_device_log(dev, "cannot take the VM over: %s", strerror(error));

@@ -7,9 +7,11 @@
 /* The inside of the proxy.
  * ========================
  *
- * For cm-proxy.c, and for state/, which saves and loads it. */
+ * For cm-proxy.c and cm-fence.c, and for journal/ and state/, which save and
+ * load it. */
 
 #include "cm/conn.h"
+#include "frontend/vm/net/cm-fence.h"
 #include "frontend/vm/net/cm-mad.h"
 #include "frontend/vm/net/cm-proxy.h"
 
@@ -23,6 +25,7 @@ struct conn {
 
     bool is_redirected;         /* 'cm.peer_gid' is a gateway's. */
     uint8_t target[16];         /* If so, the peer's GID for the guest. */
+    struct cm_fence fence;      /* If so, it keeps a closed one alive. */
 
     /* Each is 0 until the guest has named it. */
     uint32_t guest_id;          /* Communication ID. */
@@ -39,6 +42,8 @@ struct cm_proxy {
 
     /* Peers' requests.  Those that are settled leave at the next request. */
     struct list pending;
+
+    struct list fences;         /* Contains the open "struct cm_fence"s. */
 };
 
 static inline struct conn *

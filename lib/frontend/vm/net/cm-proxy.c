@@ -42,6 +42,7 @@ conn_destroy(struct conn *conn)
 {
     cm_table_remove(&conn->cm);
     list_remove(&conn->pending_node);
+    list_remove(&conn->fence.node);
     free(conn);
 }
 
@@ -53,7 +54,8 @@ conn_create(struct cm_proxy *proxy)
     CM_TABLE_FOR_EACH (old, &proxy->table) {
         if (proxy->table.n_conns < CM_PROXY_MAX_CONNS) {
             break;
-        } else if (old->state == CM_CLOSED && !conn_cast(old)->owes_drep) {
+        } else if (old->state == CM_CLOSED && !conn_cast(old)->owes_drep
+                   && !cm_fence_is_open(&conn_cast(old)->fence)) {
             conn_destroy(conn_cast(old));
         }
     }
@@ -62,6 +64,7 @@ conn_create(struct cm_proxy *proxy)
                         ? calloc(1, sizeof *conn) : NULL;
     if (conn) {
         list_init(&conn->pending_node);
+        list_init(&conn->fence.node);
     }
     return conn;
 }
@@ -168,6 +171,9 @@ reject_peer(struct conn *conn, uint64_t reason, const struct cm_mad *rej)
     if (rej) {
         msg.private_size = cm_mad_private_size(rej->kind);
         memcpy(msg.private_data, rej->private_data, msg.private_size);
+    }
+    if (cm_is_connecting(conn->cm.state)) {
+        list_remove(&conn->fence.node); /* The guest has sent no command. */
     }
     cm_conn_reject(&conn->cm, &msg);
 }
@@ -278,12 +284,19 @@ await_drep(struct conn *conn, bool owed)
     conn->owes_drep = owed;
 }
 
+/* The next whole tick sends the guest a DREQ. */
 static void
-disconnect_guest(struct conn *conn)
+disconnect_guest_later(struct conn *conn)
 {
     await_drep(conn, true);
     conn->mad = conn_mad(conn, CM_MAD_DREQ);
     conn->mad.qpn = conn->guest_qpn;
+}
+
+static void
+disconnect_guest(struct conn *conn)
+{
+    disconnect_guest_later(conn);
     repeat_to_guest(conn);
 }
 
@@ -295,8 +308,11 @@ end_guest(struct conn *conn, enum cm_state was, uint8_t reason,
 {
     if (was == CM_ESTABLISHED) {
         disconnect_guest(conn);
+    } else if (was == CM_DREQ_SENT && conn->mad.kind == CM_MAD_DREP) {
+        repeat_to_guest(conn);
     } else if (was == CM_DREQ_SENT) {
-        repeat_to_guest(conn);          /* The DREP. */
+        /* The guest has stopped the QP, and its own DREQ is about to come. */
+        disconnect_guest_later(conn);
     } else if (cm_is_connecting(was)) {
         reject_guest(conn, was, reason, rej);
     }
@@ -453,12 +469,15 @@ handle_guest_dreq(const struct cm_proxy *proxy, struct conn *conn,
 {
     struct cm_conn *cm = &conn->cm;
 
-    if (cm->state >= CM_REP_SENT && cm->state <= CM_ESTABLISHED) {
-        conn->mad = conn_mad(conn, CM_MAD_DREP);        /* For later. */
-        conn->mad.tid = mad->tid;
-        cm_conn_disconnect(cm);
-    } else if (cm->state != CM_DREQ_SENT) {
+    if (cm->state < CM_REP_SENT || cm->state > CM_DREQ_SENT) {
+        conn->owes_drep = false;
         answer_guest(proxy, mad, cm->own_gid, conn_gid(conn), 0);
+        return;
+    }
+    conn->mad = conn_mad(conn, CM_MAD_DREP);            /* For later. */
+    conn->mad.tid = mad->tid;
+    if (cm->state != CM_DREQ_SENT) {
+        cm_conn_disconnect(cm);
     }
 }
 
@@ -599,11 +618,27 @@ handle_peer_dreq(struct conn *conn, enum cm_state was)
     }
 }
 
+/* Does 'event' show that the gateway has left the array?  The library of a
+ * gateway without CM_MSG_FENCES answers a DREQ before the gateway knows. */
+static bool
+closes_fence(const struct cm_conn *cm, const struct cm_event *event)
+{
+    return event->kind == CM_EVENT_DREQ || event->kind == CM_EVENT_REJECTED
+           || event->kind == CM_EVENT_GONE || event->error == ECONNREFUSED
+           || (event->kind == CM_EVENT_DISCONNECTED && !event->error
+               && cm->heard.flags & CM_MSG_FENCES);
+}
+
 static void
 handle_peer_event(struct cm_conn *cm, const struct cm_event *event)
 {
     struct conn *conn = conn_cast(cm);
 
+    if (event->kind == CM_EVENT_REPLY && conn->is_redirected) {
+        list_push_back(&proxy_cast(cm->table)->fences, &conn->fence.node);
+    } else if (closes_fence(cm, event)) {
+        list_remove(&conn->fence.node);
+    }
     switch (event->kind) {
     case CM_EVENT_WAIT:
         if (!cm->datagram) {
@@ -639,6 +674,31 @@ handle_peer_event(struct cm_conn *cm, const struct cm_event *event)
     }
 }
 
+/* The private data of NVMe's request have the queue's number at offset 2. */
+static bool
+is_admin_queue(const struct cm_conn *cm)
+{
+    return !cm->sent.private_data[2] && !cm->sent.private_data[3];
+}
+
+/* Returns the newest admin queue to the target of the request 'io', or NULL.
+ * After a migration its gateway is not the one that the agent names. */
+static const struct conn *
+find_admin_queue(const struct cm_proxy *proxy, const struct cm_conn *io)
+{
+    const struct conn *newest = NULL;
+
+    LIST_FOR_EACH (const struct conn, conn, fence.node, &proxy->fences) {
+        if (conn->cm.state <= CM_ESTABLISHED && is_admin_queue(&conn->cm)
+            && !memcmp(&conn->cm.sent.private_data[CM_MSG_TARGET_OFS],
+                       &io->sent.private_data[CM_MSG_TARGET_OFS],
+                       sizeof(struct cm_msg_target))) {
+            newest = conn;
+        }
+    }
+    return newest;
+}
+
 /* Sends the request that the agent has returned in 'in' to a gateway. */
 static void
 follow_redirect(struct cm_proxy *proxy, const struct port_msg_cm *in)
@@ -661,7 +721,11 @@ follow_redirect(struct cm_proxy *proxy, const struct port_msg_cm *in)
     cm->sent.flags |= CM_MSG_REDIRECTED;
     conn->is_redirected = true;
     memcpy(conn->target, target.gid, sizeof conn->target);
-    memcpy(cm->peer_gid, in->peer, sizeof cm->peer_gid);
+
+    const struct conn *admin = is_admin_queue(cm)
+                               ? NULL : find_admin_queue(proxy, cm);
+    memcpy(cm->peer_gid, admin ? admin->cm.peer_gid : in->peer,
+           sizeof cm->peer_gid);
     cm->service = in->service;
     cm_conn_resume(cm);
 }
@@ -700,7 +764,8 @@ conn_tick(struct conn *conn)
         await_drep(conn, false);
     } else if ((asked || conn->owes_drep) && cm->n_ticks > 1) {
         repeat_to_guest(conn);
-    } else if (cm->state == CM_CLOSED && cm->n_ticks > CLOSED_TICKS) {
+    } else if (cm->state == CM_CLOSED && cm->n_ticks > CLOSED_TICKS
+               && !cm_fence_is_open(&conn->fence)) {
         conn_destroy(conn);
     }
 }
@@ -772,6 +837,7 @@ cm_proxy_create(const struct cm_proxy_ops *ops, void *aux)
         proxy->aux = aux;
         cm_table_init(&proxy->table, &cm_ops);
         list_init(&proxy->pending);
+        list_init(&proxy->fences);
 
         /* conn_guid() must differ from those that the guest knows by its other
          * devices, and by a predecessor that has crashed. */
@@ -781,7 +847,8 @@ cm_proxy_create(const struct cm_proxy_ops *ops, void *aux)
     return proxy;
 }
 
-/* The guest's CM is gone: tells the peers and forgets all connections. */
+/* The guest's CM is gone: tells the peers, and forgets all connections but
+ * those with an open fence. */
 void
 cm_proxy_reset(struct cm_proxy *proxy)
 {
@@ -792,7 +859,9 @@ cm_proxy_reset(struct cm_proxy *proxy)
         } else if (cm->state != CM_CLOSED) {
             reject_peer(conn_cast(cm), CM_REJ_CONSUMER, NULL);
         }
-        conn_destroy(conn_cast(cm));
+        if (!cm_fence_is_open(&conn_cast(cm)->fence)) {
+            conn_destroy(conn_cast(cm));
+        }
     }
 }
 

@@ -22,6 +22,8 @@
  *
  * Gateways: the agent may redirect a request to a port that stands in for the
  * peer.  The guest goes on naming the peer, and its QP gets that port's GID.
+ * An I/O queue goes to the gateway that has its admin queue.  See cm-fence.h
+ * for the end of such a connection.
  *
  * Place: gsi.c owns the proxy and moves its messages.  The proxy does no I/O.
  *
@@ -57,6 +59,9 @@ struct cm_proxy_ops {
 
     /* Returns whether the guest has a QP with the number 'qpn' on the HCA. */
     bool (*is_native_qp)(void *aux, uint32_t qpn);
+
+    /* As qp_get_rq_psn() for the guest's QP 'qpn', which may not exist. */
+    bool (*get_rq_psn)(void *aux, uint32_t qpn, uint32_t *psnp);
 };
 
 /* The attributes of the change to RTR that the guest's CM cannot know. */

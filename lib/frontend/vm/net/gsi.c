@@ -154,6 +154,15 @@ is_native_qp(void *dev_, uint32_t qpn)
     return qp && qp->core && qp_is_native(qp->core);
 }
 
+static bool
+get_rq_psn(void *dev_, uint32_t qpn, uint32_t *psnp)
+{
+    const struct vm_device *dev = dev_;
+    const struct vm_qp *qp = id_table_lookup(&dev->qps_by_qpn, qpn);
+
+    return qp && qp->core && qp_get_rq_psn(qp->core, psnp);
+}
+
 /* The core's callbacks run in its progress thread, with its mutex held, and
  * leave the work to gsi_run(). */
 
@@ -240,7 +249,7 @@ int
 gsi_init(struct vm_device *dev)
 {
     static const struct cm_proxy_ops ops = { gsi_deliver, to_peer,
-                                             is_native_qp };
+                                             is_native_qp, get_rq_psn };
 
     pthread_mutex_init(&dev->gsi.lock, NULL);
     list_init(&dev->gsi.inbox);

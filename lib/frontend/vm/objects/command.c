@@ -48,6 +48,10 @@ static const struct command {
      * object if it returns an error.  'undo' destroys what it has made. */
     int (*finish)(struct vm_object *, void *core, int error);
     int (*undo)(struct vm_object *);
+
+    /* After the core's success: returns 0 if 'finish' may follow, or else the
+     * milliseconds after which to ask again. */
+    int (*hold)(struct vm_object *);
 } commands[ABI_N_OPCODES] = {
     COMMAND(QUERY_PORT, "port", vm_port_query, .responds = true),
     COMMAND(QUERY_PKEY, "port", vm_port_query_pkey, .responds = true),
@@ -67,7 +71,7 @@ static const struct command {
     COMMAND(CREATE_QP, "new QP", vm_qp_create, .responds = true,
             .finish = vm_qp_finish, .undo = vm_qp_destroy),
     COMMAND(MODIFY_QP, "QP", NULL, vm_qp_modify, TABLE(qps), .responds = true,
-            .finish = vm_qp_finish_modify),
+            .finish = vm_qp_finish_modify, .hold = vm_qp_hold_modify),
     COMMAND(QUERY_QP, "QP", NULL, vm_qp_query, TABLE(qps), .responds = true),
     COMMAND(DESTROY_QP, "QP", NULL, vm_qp_destroy, TABLE(qps)),
     COMMAND(CREATE_SRQ, "new SRQ", vm_srq_create, .responds = true),
@@ -184,6 +188,11 @@ try_finish(struct vm_request *request)
     while (error == EINPROGRESS && is_done(request)) {
         struct vm_object *object = request->object;
 
+        request->hold_ms = command->hold && !request->error
+                           ? command->hold(object) : 0;
+        if (request->hold_ms) {
+            break;
+        }
         request->object = NULL;
         error = command->finish(object, request->core, request->error);
     }
@@ -200,6 +209,21 @@ command_run(struct vm_device *dev)
         log_failure(dev, error);
         respond(dev, error);
     }
+}
+
+/* Answers a command that is held, if its time has come.  Returns the main
+ * loop's 'timeout_ms', shortened for one that goes on waiting. */
+int
+command_run_held(struct vm_device *dev, int timeout_ms)
+{
+    const struct vm_request *request = &dev->request;
+
+    if (request->hold_ms) {
+        command_run(dev);
+    }
+    return request->hold_ms && (timeout_ms < 0
+                                || request->hold_ms < timeout_ms)
+           ? request->hold_ms : timeout_ms;
 }
 
 /* Abandons the command that waits, if there is one: the driver has given up on
@@ -219,6 +243,7 @@ command_cancel(struct vm_device *dev)
     }
     const struct command *command = &commands[request->command.opcode];
     request->object = NULL;
+    request->hold_ms = 0;
     if (!command->finish(object, request->core,
                          request->error ? ECANCELED : 0) && command->undo) {
         command->undo(object);

@@ -45,6 +45,7 @@ vm_device_reset(struct vm_device *dev)
     dev->active = false;
     interrupt_reset(&dev->interrupts);
     command_cancel(dev);
+    vm_stop_before_reset(dev);
     destroy_all(&dev->qps, vm_qp_destroy);
     destroy_all(&dev->srqs, vm_srq_destroy);
     destroy_all(&dev->mrs, vm_mr_destroy);

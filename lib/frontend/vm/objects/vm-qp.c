@@ -9,6 +9,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "frontend/vm/net/cm-fence.h"
 #include "frontend/vm/net/cm-proxy.h"
 #include "frontend/vm/vm-private.h"
 #include "ud/ud.h"
@@ -391,6 +392,7 @@ vm_qp_destroy(struct vm_object *object)
     struct vm_qp *qp = (struct vm_qp *) object;
     uint32_t qpn = vm_qp_number(qp);
 
+    vm_stop_before_destroy(qp);
     poller_remove(object);
     if (!qp->core) {
         gsi_destroy(qp);
@@ -527,6 +529,17 @@ vm_qp_modify(struct vm_object *object)
            : vm_qp_finish_modify(object, NULL, gsi_modify(qp, guest, mask));
 }
 
+/* The core has made the change.  Returns as vm_stop_run(). */
+int
+vm_qp_hold_modify(struct vm_object *object)
+{
+    const struct vm_qp *qp = (struct vm_qp *) object;
+    uint32_t state = vm_qp_state(qp);
+
+    return state == QPS_ERR || state == QPS_RESET
+           ? vm_stop_run(object->dev, qp->core->qpn) : 0;
+}
+
 /* A refusal goes into the response, so that the guest's verb says EINVAL. */
 int
 vm_qp_finish_modify(struct vm_object *object, void *core, int error)
@@ -550,7 +563,7 @@ vm_qp_finish_modify(struct vm_object *object, void *core, int error)
         vm_qp_set_indices(qp, 0, 0);
         atomic_store(&qp->broken, false);
     }
-    if (!qp->core) {
+    if (!qp->core || cm_fence_find(object->dev->gsi.proxy, qp->core->qpn)) {
         journal_note_object(object, true);
     }
     return 0;

@@ -8,28 +8,10 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/clock.h"
+#include "endpoint/cm.h"
 #include "frontend/vm/net/cm-proxy-private.h"
 #include "frontend/vm/state/state.h"
-
-static void
-describe(const struct conn *conn, struct state_connection *saved)
-{
-    const struct cm_conn *cm = &conn->cm;
-
-    *saved = (struct state_connection) {
-        .tid = conn->tid, .number = cm->number, .request_key = cm->request_key,
-        .service = cm->service, .peer_number = cm->peer_number,
-        .guest_id = conn->guest_id, .guest_qpn = conn->guest_qpn,
-        .guest_psn = conn->guest_psn, .n_ticks = cm->n_ticks,
-        .n_silent = conn->n_silent, .state = cm->state,
-        .n_failed = cm->n_failed, .active = cm->active,
-        .datagram = cm->datagram, .sent = cm->sent, .heard = cm->heard,
-        .owes_drep = conn->owes_drep, .mad = conn->mad,
-    };
-    memcpy(saved->own_gid, cm->own_gid, sizeof saved->own_gid);
-    memcpy(saved->peer_gid, cm->peer_gid, sizeof saved->peer_gid);
-    memcpy(saved->peer, cm->peer, sizeof saved->peer);
-}
 
 void
 state_put_connections(struct record_writer *w, const struct cm_proxy *proxy)
@@ -37,17 +19,18 @@ state_put_connections(struct record_writer *w, const struct cm_proxy *proxy)
     uint64_t age = 0;
 
     CM_TABLE_FOR_EACH (cm, &proxy->table) {
-        const struct conn *conn = conn_cast(cm);
-        struct state_redirected all;
-        size_t size = conn->is_redirected ? sizeof all : sizeof all.up;
-        void *saved = record_add(w, STATE_CONNECTION, age++, size);
-
-        if (saved) {
-            describe(conn, &all.up);
-            memcpy(all.target, conn->target, sizeof all.target);
-            memcpy(saved, &all, size);
-        }
+        state_put_connection(w, conn_cast(cm), age++);
     }
+}
+
+/* May a session have 'name'? */
+bool
+state_is_cm_name(const uint8_t name[PORT_CM_ID_SIZE])
+{
+    static const uint8_t nobody[PORT_CM_ID_SIZE];
+
+    return !port_cm_is_native(name)
+           && memcmp(name, nobody, sizeof nobody) != 0;
 }
 
 int
@@ -87,14 +70,42 @@ state_load_connection(struct cm_proxy *proxy,
     memcpy(conn->cm.peer, saved->peer, sizeof saved->peer);
 
     const struct state_redirected *all = record_payload(record, sizeof *all);
+    list_init(&conn->pending_node);
+    list_init(&conn->fence.node);
     if (all) {
         conn->is_redirected = true;
         memcpy(conn->target, all->target, sizeof all->target);
+        cm_fence_load(proxy, &conn->fence,
+                      saved->state >= CM_DREQ_SENT ? saved->fence_ms
+                      : saved->state >= CM_REP_RECEIVED ? CM_FENCE_MS : 0,
+                      clock_now_ms());
     }
-    list_init(&conn->pending_node);
     if (!conn->cm.active) {
         list_push_back(&proxy->pending, &conn->pending_node);
     }
     cm_table_add(&proxy->table, &conn->cm);
     return 0;
+}
+
+/* Gives 'dev', whose QPs will fail, the connections to gateways in 'records'.
+ * Those know the device by its old name.  Leaves a damaged record out. */
+void
+state_load_fences(struct vm_device *dev, const struct records *records)
+{
+    const struct state_live_device *old
+        = record_payload(records_find(records, STATE_LIVE_DEVICE, 0),
+                         sizeof *old);
+
+    if (!old || !state_is_cm_name(old->cm_name)) {
+        return;
+    }
+    for (size_t i = 0; i < records->n; i++) {
+        const struct state_record *record = records->all[i];
+
+        if (record->kind == STATE_CONNECTION
+            && record_payload(record, sizeof(struct state_redirected))
+            && !state_load_connection(dev->gsi.proxy, record)) {
+            cm_set_name(dev->core, old->cm_name);
+        }
+    }
 }

@@ -139,13 +139,11 @@ state_put_live(struct record_writer *w, struct vm_device *dev)
 static int
 load_device(struct vm_device *dev, const struct state_record *record)
 {
-    static const uint8_t nobody[PORT_CM_ID_SIZE];
     const struct state_live_device *saved = record_payload(record,
                                                            sizeof *saved);
     struct vm_interrupts *irq = &dev->interrupts;
 
-    if (!saved || record->key || port_cm_is_native(saved->cm_name)
-        || !memcmp(saved->cm_name, nobody, sizeof nobody)) {
+    if (!saved || record->key || !state_is_cm_name(saved->cm_name)) {
         return EBADMSG;
     }
     irq->held = saved->held;

@@ -44,7 +44,9 @@ int state_load_live(struct vm_device *, const struct records *);
 
 /* connections.c */
 void state_put_connections(struct record_writer *, const struct cm_proxy *);
+bool state_is_cm_name(const uint8_t name[PORT_CM_ID_SIZE]);
 int state_load_connection(struct cm_proxy *, const struct state_record *);
+void state_load_fences(struct vm_device *, const struct records *);
 
 /* recover.c */
 void state_recover(struct vm_device *);

@@ -1,0 +1,87 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+
+/* The guest's stops of QPs wait for their NVMe gateways: see net/cm-fence.h.
+ *
+ * MODIFY_QP has a response, which the device withholds while the guest runs
+ * on.  DESTROY_QP and a reset have none.  For those the device withholds its
+ * answer to QEMU, and the VM stands meanwhile.  Linux's NVMe host stops each
+ * QP by MODIFY_QP first. */
+
+#include <poll.h>
+#include <sys/eventfd.h>
+
+#include "base/clock.h"
+#include "frontend/vm/net/cm-fence.h"
+#include "frontend/vm/vm-private.h"
+
+/* The QP 'qpn', or CM_FENCE_ALL, executes nothing any more.  Returns 0 if its
+ * stop is complete.  Otherwise returns the milliseconds after which to call
+ * again, unless gsi_run() has had a message before. */
+int
+vm_stop_run(struct vm_device *dev, uint32_t qpn)
+{
+    int64_t now_ms = clock_now_ms();
+    bool gave_up = false;
+
+    cm_fence_stop(dev->gsi.proxy, qpn, now_ms);
+
+    int wait_ms = cm_fence_run(dev->gsi.proxy, qpn, now_ms, &gave_up);
+    if (gave_up) {
+        vm_device_log(dev, "an NVMe gateway has not confirmed the end of a "
+                      "queue within %d s; see \"pvrdma-ctl doctor\"",
+                      CM_FENCE_MS / 1000);
+    }
+    return wait_ms;
+}
+
+static void
+await_stop(struct vm_device *dev, uint32_t qpn)
+{
+    struct pollfd wake = { .fd = dev->wake_fd, .events = POLLIN };
+    eventfd_t unused = 0;
+
+    for (int wait_ms; (wait_ms = vm_stop_run(dev, qpn));) {
+        poll(&wake, 1, wait_ms);
+        eventfd_read(wake.fd, &unused);
+        gsi_run(dev);
+    }
+    vm_device_wake(dev);        /* For the main loop's other work. */
+}
+
+static bool
+stop_if_fenced(struct vm_qp *qp, enum qp_state state)
+{
+    bool is_fenced = qp->core
+                     && cm_fence_find(qp->up.dev->gsi.proxy, qp->core->qpn);
+
+    if (is_fenced) {
+        qp_modify(qp->core, &(struct qp_attr) { .state = state }, QP_STATE);
+    }
+    return is_fenced;
+}
+
+/* The guest is destroying 'qp'.  Returns when that may complete.  The error
+ * state keeps the QP's PSN for the fence. */
+void
+vm_stop_before_destroy(struct vm_qp *qp)
+{
+    if (qp->up.dev->active && stop_if_fenced(qp, QPS_ERR)) {
+        await_stop(qp->up.dev, qp->core->qpn);
+    }
+}
+
+/* The same for all QPs, whose CQs may be a new kernel's memory by now.  The
+ * connections of a frozen device may go on elsewhere. */
+void
+vm_stop_before_reset(struct vm_device *dev)
+{
+    if (!vm_device_is_frozen(dev)
+        && cm_fence_find(dev->gsi.proxy, CM_FENCE_ALL)) {
+        VM_TABLE_FOR_EACH (struct vm_qp, qp, &dev->qps) {
+            stop_if_fenced(qp, QPS_RESET);
+        }
+        await_stop(dev, CM_FENCE_ALL);
+    }
+}
