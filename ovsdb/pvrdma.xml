@@ -27,8 +27,8 @@
     table="Native_Endpoint"/> are logical: they say what should be, and
     survive a port's move.  <ref table="Port_Binding"/>, <ref
     table="Port_Gid"/>, <ref table="Host"/>, <ref table="Host_Private"/>, <ref
-    table="Uplink"/>, <ref table="Translation"/> and <ref
-    table="Live_Path"/> are physical: each row
+    table="Uplink"/>, <ref table="Translation"/>, <ref table="Live_Path"/> and
+    <ref table="Gateway_Path"/> are physical: each row
     belongs to the host that it names, which alone writes it.  Physical rows
     refer to others by name, not by UUID, so that a host may write its rows
     before others have written theirs.
@@ -366,7 +366,8 @@
       <code>forced</code>.  While its VM is on another host,
       <code>gateway-paths</code> has a word
       <var>address</var><code>/</code><var>subsystem</var><code>/</code><var>state</var>
-      for each path.  A VM's port has <code>gateway-off</code> if its options
+      for each path, of which <ref table="Gateway_Path"/> has more.  A VM's
+      port has <code>gateway-off</code> if its options
       allow no gateway.  During a handover it has a sentence in
       <code>gateway-handover</code>, and the addresses whose paths a gateway is
       to end in <code>gateway-end-</code><var>gateway</var>.
@@ -482,6 +483,11 @@
       The host's ports that a program or a VM has open, by name, as of the last
       second.  <code>pvrdma-ctl</code> warns of changes that end their traffic.
     </column>
+    <column name="resuming">
+      True for the first ten seconds after a restart of the agent.  Programs
+      and VMs may have yet to attach again, so <ref column="ports_in_use"/>
+      keeps the ports of the last agent meanwhile.
+    </column>
   </table>
 
   <table name="Uplink" title="An HCA that a host gives to a switch">
@@ -554,6 +560,32 @@
     </column>
     <column name="peer">The other one.</column>
     <column name="path">How they reach each other.</column>
+  </table>
+
+  <table name="Gateway_Path" title="An NVMe path of a VM that has moved">
+    A gateway's host writes a row for each path while the VM is on another
+    host.  That host plans the handover by them; see
+    <code>ovs-pvrdma-nvme</code>(8).
+
+    <column name="host">Name of the gateway's host.</column>
+    <column name="gateway">Name of the gateway's <ref table="Port"/>.</column>
+    <column name="array">The address that the path leads to.</column>
+    <column name="subsystem">
+      A hash of the subsystem's and the guest's NQNs, or 0 before Connect.
+    </column>
+    <column name="state">
+      <code>admin</code>: the path has no I/O queue.  <code>partial</code>: it
+      is connecting or ending.  <code>settling</code>: it is whole, but has
+      changed lately.  <code>live</code>: it has not.  <code>unknown</code>:
+      the gateway does not tell.
+    </column>
+    <column name="ana">
+      The namespaces that ANA makes accessible: 1 for all, 2 for none, 3 for
+      some, or 0 if the gateway does not tell.  A higher number stands for one
+      set of groups that are not accessible.
+    </column>
+    <column name="queues">The admin queue counts too.</column>
+    <column name="pinned_bytes">What the queues pin, beside their pool.</column>
   </table>
 
   <table name="Native_Endpoint" title="An RDMA device that is no port">

@@ -43,6 +43,8 @@ vswitchd_plugin_ovs_pvrdma_nvme_SOURCES = \
 	utilities/gateway/portal.h \
 	utilities/gateway/queue.c \
 	utilities/gateway/queue.h \
+	utilities/gateway/watchdog.c \
+	utilities/gateway/watchdog.h \
 	utilities/tool/tool.c \
 	utilities/vm/confine.c \
 	utilities/vm/identity.c

@@ -248,6 +248,8 @@ libpvrdma_agent_a_SOURCES = \
 	vswitchd-plugin/agent/gateway/gateway-process.h \
 	vswitchd-plugin/agent/gateway/gateway-routes.c \
 	vswitchd-plugin/agent/gateway/gateway-routes.h \
+	vswitchd-plugin/agent/gateway/gateway-rows.c \
+	vswitchd-plugin/agent/gateway/gateway-rows.h \
 	vswitchd-plugin/agent/gateway/gateways.c \
 	vswitchd-plugin/agent/gateway/gateways.h \
 	vswitchd-plugin/agent/gateway/handover-plan.c \

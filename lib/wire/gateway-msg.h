@@ -11,10 +11,9 @@
  * connecting and after each change.  A packet ends with its last element.  A
  * gateway exits when it has neither an agent nor a link.
  *
- * Version 1, of release 0.7.0, differs only in that a link ends before
- * 'is_live'.  The agent speaks the version that it has started the gateway
- * with.  A gateway answers in the version of its last configuration, and in
- * version 1 before the first.
+ * A gateway speaks the version of its own release, and outlives an upgrade of
+ * the agent.  In the versions 1 (0.7.0) and 2 (0.8.0) a configuration lacks
+ * 'room', no route 'is_ending', and a link is shorter.
  *
  * Integers are in host order, and addresses are GIDs.
  *
@@ -24,29 +23,51 @@
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <string.h>
 
-#define GATEWAY_MSG_VERSION 2
+#define GATEWAY_MSG_VERSION 3
 #define GATEWAY_MSG_OLDEST_VERSION 1
+
+/* Gateways from this version on keep CM_MSG_FENCES. */
+#define GATEWAY_MSG_FENCES 3
 
 #define GATEWAY_LISTEN_FD 3     /* Inherited: the agent connects to it. */
 #define GATEWAY_PORT 4420       /* Of rdma_cm, for redirected requests. */
 #define GATEWAY_MAX_ROUTES 2048
 #define GATEWAY_MAX_LINKS 1024
 
+/* What the links to one address and port share at least. */
+#define GATEWAY_POOL_BYTES (1280 << 10)
+
+/* Which namespaces a path reaches by Asymmetric Namespace Access.  Any higher
+ * value stands for one set of groups that are not accessible. */
+enum gateway_ana {
+    GATEWAY_ANA_UNTOLD,
+    GATEWAY_ANA_ALL,
+    GATEWAY_ANA_NONE,
+    GATEWAY_ANA_SOME,           /* Not all, and nothing more is known. */
+};
+
 /* The VM may reach 'array', from the host's address 'source'. */
 struct gateway_route {
     uint8_t array[16];
     uint8_t source[16];
-    uint32_t traffic_class;
+    uint16_t traffic_class;
+    uint16_t is_ending;         /* 1: a handover ends its links. */
 };
 
-/* From the agent.  A new link takes the first route to its array, and ends
- * when that route is no longer listed. */
+/* From the agent.  A new link takes the first route to its array.  It ends at
+ * once when that route is no longer listed.  While the route 'is_ending', the
+ * links to that array pass no new command, and end when no write is open.
+ *
+ * A link that does not fit into 'max_pinned' waits, and is listed meanwhile.
+ * It is refused if gateway_status_need() exceeds 'room'. */
 struct gateway_config {
     uint32_t version;
     uint32_t n_routes;
-    uint64_t max_pinned;        /* Bytes, for all links. */
+    uint64_t max_pinned;        /* Bytes, for all links and pools. */
     uint8_t gid[16];            /* Of the gateway's port. */
+    uint64_t room;              /* What the VM's other gateways leave. */
     struct gateway_route routes[GATEWAY_MAX_ROUTES];
 };
 
@@ -60,6 +81,15 @@ struct gateway_link {
     uint32_t array_qpn;
     uint32_t is_live;           /* 1 once the guest has a good response. */
     uint64_t subsystem;         /* A hash of its Connect command's NQNs. */
+    uint32_t n_bytes;           /* What it pins, or will, beside its pool. */
+
+    /* enum gateway_ana.  Of an admin queue: by the guest's last ANA log.  Of
+     * an I/O queue: GATEWAY_ANA_SOME if ANA has refused its last command. */
+    uint32_t ana;
+
+    /* CLOCK_MONOTONIC at the last change of 'is_live' or 'ana'.  For an admin
+     * queue also at the end of one of its I/O queues. */
+    int64_t changed_ms;
 };
 
 /* From the gateway. */
@@ -74,9 +104,11 @@ struct gateway_status {
 };
 
 _Static_assert(sizeof(struct gateway_route) == 36, "wire format");
-_Static_assert(sizeof(struct gateway_link) == 64, "wire format");
+_Static_assert(sizeof(struct gateway_link) == 80, "wire format");
 _Static_assert(offsetof(struct gateway_link, is_live) == 52, "version 1");
-_Static_assert(offsetof(struct gateway_config, routes) == 32, "wire format");
+_Static_assert(offsetof(struct gateway_link, n_bytes) == 64, "version 2");
+_Static_assert(offsetof(struct gateway_config, room) == 32, "version 2");
+_Static_assert(offsetof(struct gateway_config, routes) == 40, "wire format");
 _Static_assert(offsetof(struct gateway_status, links) == 280, "wire format");
 
 static inline bool
@@ -90,7 +122,8 @@ static inline size_t
 gateway_link_size(uint32_t version)
 {
     return version == 1 ? offsetof(struct gateway_link, is_live)
-                        : sizeof(struct gateway_link);
+           : version == 2 ? offsetof(struct gateway_link, n_bytes)
+           : sizeof(struct gateway_link);
 }
 
 static inline uint64_t
@@ -105,6 +138,34 @@ gateway_status_size(const struct gateway_status *status)
 {
     return offsetof(struct gateway_status, links)
            + (uint64_t) status->n_links * gateway_link_size(status->version);
+}
+
+/* Do 'a' and 'b' share a pool? */
+static inline bool
+gateway_link_is_beside(const struct gateway_link *a,
+                       const struct gateway_link *b)
+{
+    return a->port == b->port
+           && !memcmp(a->route.array, b->route.array, sizeof a->route.array);
+}
+
+/* Returns the bytes that the links of 'status' need with the smallest pools.
+ * They have the present layout. */
+static inline uint64_t
+gateway_status_need(const struct gateway_status *status)
+{
+    uint64_t need = 0;
+
+    for (uint32_t i = 0; i < status->n_links; i++) {
+        const struct gateway_link *link = &status->links[i];
+        uint32_t j = i;
+
+        while (j && !gateway_link_is_beside(link, &status->links[j - 1])) {
+            j--;
+        }
+        need += link->n_bytes + (uint64_t) (j ? 0 : GATEWAY_POOL_BYTES);
+    }
+    return need;
 }
 
 #endif /* lib/wire/gateway-msg.h */

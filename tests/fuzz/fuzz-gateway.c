@@ -44,6 +44,7 @@ step(struct fuzz_input *in)
         break;
     case 6:
         bed.now_ns += how * QUEUE_LEASE_NS / 16;
+        bed_watch();
         break;
     default:
         if (how == 31) {
@@ -62,6 +63,10 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 
     FUZZ_CHECK(nvme_decode_request(data, size, &request)
                || (request.depth > 1 && request.depth <= NVME_MAX_DEPTH));
+    if (size >= NVME_COMMAND_SIZE) {
+        nvme_judge_ana(data, data + NVME_COMMAND_SIZE,
+                       size - NVME_COMMAND_SIZE);
+    }
     bed_start();
     while (in.left && !bed.violation) {
         step(&in);

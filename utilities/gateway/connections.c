@@ -14,7 +14,7 @@
 #include <unistd.h>
 
 #include "gateway/link.h"
-#include "gateway/queue.h"
+#include "gateway/watchdog.h"
 #include "wire/cm-msg.h"
 
 #define RESOLVE_MS 10000
@@ -27,19 +27,23 @@
 #define MEMLOCK_REMEDY \
     "; raise the agent's limit of locked memory (LimitMEMLOCK=)"
 
+_Static_assert(POOL_SEGMENT_SIZE == GATEWAY_POOL_BYTES, "the agent's count");
+
 struct connection {
     struct link link;           /* In use if it has the guest's id. */
     struct nvme_request request;
     uint8_t max_fetches;        /* READs that the guest answers at once. */
     uint8_t traffic_class;      /* The guest's. */
     bool is_answered;           /* The guest has its reply or rejection. */
+    bool awaits_room;           /* To open its link. */
+    bool is_over;               /* For end_those_over(). */
     struct gateway_link shown;
 };
 
 static struct connection connections[GATEWAY_MAX_LINKS];
 static size_t n_initialized;    /* Of 'connections'. */
 static struct rdma_event_channel *channel;
-static int wake_fd;
+static int wake_fd, watch_fd;
 static const struct gateway_config *config;
 static struct gateway_status status;
 static uint64_t links_bytes;    /* The sum of the links' sizes. */
@@ -102,9 +106,27 @@ reject(struct rdma_cm_id *id, enum nvme_rejection why)
     rdma_reject(id, data, sizeof data);
 }
 
+/* Returns the admin queue of the I/O queue 'io', or NULL. */
+static struct connection *
+find_admin(const struct connection *io)
+{
+    FOR_EACH_CONNECTION (c) {
+        if (!c->request.queue && c->shown.subsystem == io->shown.subsystem
+            && gateway_link_is_beside(&c->shown, &io->shown)) {
+            return c;
+        }
+    }
+    return NULL;
+}
+
 static void
 end(struct connection *c)
 {
+    struct connection *admin = c->request.queue ? find_admin(c) : NULL;
+
+    if (admin) {                /* The guest may be ending the whole path. */
+        admin->shown.changed_ms = clock_now_ms();
+    }
     if (link_has_failed(&c->link) && c->link.failure[0]) {
         note_failure(&c->request, "%s", c->link.failure);
     }
@@ -118,6 +140,23 @@ end(struct connection *c)
     }
     rdma_destroy_id(c->link.guest.id);
     c->link.guest.id = c->link.array.id = NULL;
+}
+
+/* At the end of a path's first queue the guest repeats the commands of all on
+ * another path.  So it hears of none before the array has lost them all. */
+static void
+end_those_over(void)
+{
+    FOR_EACH_CONNECTION (c) {
+        if (c->is_over) {
+            link_leave_array(&c->link);
+        }
+    }
+    FOR_EACH_CONNECTION (c) {
+        if (c->is_over) {
+            end(c);
+        }
+    }
 }
 
 /* Returns the first route to 'array', from 'source' unless that is NULL. */
@@ -141,7 +180,8 @@ find_unused(void)
 {
     for (size_t i = 0; i < GATEWAY_MAX_LINKS; i++) {
         if (i == n_initialized) {
-            link_init(&connections[n_initialized++].link, wake_fd);
+            link_init(&connections[n_initialized++].link, wake_fd, watch_fd);
+            watchdog_add(&connections[i].link);
         }
         if (!connections[i].link.guest.id) {
             return &connections[i];
@@ -192,6 +232,11 @@ handle_request(const struct rdma_cm_event *event)
     const struct gateway_route *route = find_route(request.array, NULL);
     struct connection *c = find_unused();
 
+    if (!rejection && route && route->is_ending) {
+        reject(event->id, NVME_NO_RESOURCES);   /* The guest tries again. */
+        rdma_destroy_id(event->id);
+        return;
+    }
     if (rejection || !route || !c) {
         note_failure(&request, "%s",
                      rejection == NVME_INVALID_QUEUE_SIZE
@@ -211,27 +256,28 @@ handle_request(const struct rdma_cm_event *event)
     c->max_fetches = MIN(guest->initiator_depth, MAX_FETCHES);
     c->traffic_class = event->id->route.num_paths
                        ? event->id->route.path_rec->traffic_class : 0;
-    c->is_answered = false;
-    c->shown = (struct gateway_link) { .route = *route, .port = request.port,
-                                       .queue = request.queue };
+    c->is_answered = c->awaits_room = c->is_over = false;
+    c->shown = (struct gateway_link) {
+        .route = *route, .port = request.port, .queue = request.queue,
+        .n_bytes = link_get_size(&request),
+    };
     if (!resolve_address(c)) {
         end(c);
     }
 }
 
 static bool
-open_link(struct connection *c)
+has_room(const struct connection *c)
 {
     bool has_portal = portal_find(&c->request, c->link.array.id->verbs);
 
-    if (links_bytes + portals_count_bytes() + link_get_size(&c->request)
-        + (has_portal ? 0 : POOL_SEGMENT_SIZE) > config->max_pinned) {
-        note_failure(&c->request, "queue %u exceeds the port's max-pinned; "
-                     "raise that, or connect with fewer queues",
-                     c->request.queue);
-        return false;
-    }
+    return links_bytes + portals_count_bytes() + c->shown.n_bytes
+           + (has_portal ? 0 : POOL_SEGMENT_SIZE) <= config->max_pinned;
+}
 
+static bool
+open_link(struct connection *c)
+{
     int error = link_open(&c->link, &c->request);
     links_bytes += c->link.size;
     if (error) {
@@ -241,6 +287,8 @@ open_link(struct connection *c)
     return !error;
 }
 
+/* A queue that fits into 'room' waits for the agent to raise this gateway's
+ * share, or for the pools to shrink. */
 static bool
 connect_array(struct connection *c)
 {
@@ -251,9 +299,18 @@ connect_array(struct connection *c)
         .retry_count = MAX_RETRIES, .rnr_retry_count = MAX_RETRIES,
     };
 
-    return open_link(c)
-           && check_call(c, rdma_connect(c->link.array.id, &param),
-                         "rdma_connect");
+    c->awaits_room = !has_room(c);
+    if (c->awaits_room
+        && gateway_status_need(connections_get_status()) > config->room) {
+        note_failure(&c->request, "queue %u exceeds the port's max-pinned; "
+                     "raise that, or connect with fewer queues",
+                     c->request.queue);
+        return false;
+    }
+    return c->awaits_room
+           || (open_link(c)
+               && check_call(c, rdma_connect(c->link.array.id, &param),
+                             "rdma_connect"));
 }
 
 static bool
@@ -367,14 +424,66 @@ run_portals(void)
     static int last_error;
     uint64_t most = config->max_pinned - config->max_pinned / SPARE_DIVISOR;
     int timeout_ms = -1;
-    int error = portals_run(most - MIN(most, links_bytes), &timeout_ms);
 
+    FOR_EACH_CONNECTION (c) {
+        most -= MIN(most, c->shown.n_bytes);
+    }
+
+    int error = portals_run(most, &timeout_ms);
     if (error && error != last_error) {
         note_failure(NULL, "commands wait for buffers: %s%s", strerror(error),
                      error == ENOMEM ? MEMLOCK_REMEDY : "");
     }
     last_error = error ? error : timeout_ms < 0 ? 0 : last_error;
     return timeout_ms;
+}
+
+/* Takes in what the links' threads have found. */
+static void
+read_news(void)
+{
+    struct queue_facts facts;
+
+    FOR_EACH_CONNECTION (c) {
+        c->is_over = c->is_over || link_has_failed(&c->link);
+        if (!link_take_facts(&c->link, &facts)) {
+            continue;
+        }
+        if (c->shown.is_live != facts.is_live || c->shown.ana != facts.ana) {
+            c->shown.changed_ms = clock_now_ms();
+        }
+        c->shown.is_live = facts.is_live;
+        c->shown.ana = facts.ana;
+        if (c->shown.subsystem != facts.subsystem) {
+            c->shown.subsystem = facts.subsystem;
+
+            /* A handover could take a part of a path for the whole. */
+            if (c->request.queue && !find_admin(c)) {
+                note_failure(&c->request, "queue %u has its admin queue on "
+                             "another gateway, or none; the guest must "
+                             "connect the path again", c->request.queue);
+                c->is_over = true;
+            }
+        }
+    }
+}
+
+/* Marks the links to the array of 'route' as over, unless a write is open. */
+static void
+finish_handover(const struct gateway_route *route)
+{
+    for (int is_quiet = 0; is_quiet < 2; is_quiet++) {
+        FOR_EACH_CONNECTION (c) {
+            if (memcmp(c->request.array, route->array, sizeof route->array)
+                != 0) {
+                continue;
+            }
+            if (!is_quiet && link_has_open_write(&c->link)) {
+                return;
+            }
+            c->is_over = c->is_over || is_quiet;
+        }
+    }
 }
 
 /* Returns the milliseconds until the next call is due, or -1. */
@@ -384,14 +493,26 @@ connections_run(void)
     eventfd_t n_wakes = 0;
 
     if (!eventfd_read(wake_fd, &n_wakes)) {
-        FOR_EACH_CONNECTION (c) {
-            if (link_has_failed(&c->link)) {
-                end(c);
-            }
+        read_news();
+    }
+    for (uint32_t i = 0; config && i < config->n_routes; i++) {
+        if (config->routes[i].is_ending) {
+            finish_handover(&config->routes[i]);
         }
     }
+    end_those_over();
     handle_event();
-    return config ? run_portals() : -1;
+    if (!config) {
+        return -1;
+    }
+
+    int timeout_ms = run_portals();
+    FOR_EACH_CONNECTION (c) {
+        if (c->awaits_room && !connect_array(c)) {
+            end(c);
+        }
+    }
+    return timeout_ms;
 }
 
 static void
@@ -419,10 +540,16 @@ connections_configure(const struct gateway_config *config_)
         start_listening();
     }
     FOR_EACH_CONNECTION (c) {
-        if (!find_route(c->request.array, c->shown.route.source)) {
-            end(c);
+        const struct gateway_route *route = find_route(c->request.array,
+                                                       c->shown.route.source);
+
+        if (route && c->is_answered) {
+            link_set_quiescing(&c->link, route->is_ending);
+        } else if (!route || route->is_ending) {
+            c->is_over = true;
         }
     }
+    end_those_over();
 }
 
 /* Stores the descriptors to poll, or -1.  The status tells of a failure. */
@@ -430,7 +557,8 @@ void
 connections_init(int fds[CONNECTIONS_N_FDS])
 {
     wake_fd = eventfd(0, EFD_NONBLOCK);
-    channel = wake_fd < 0 ? NULL : rdma_create_event_channel();
+    watch_fd = wake_fd < 0 ? -1 : watchdog_start();
+    channel = watch_fd < 0 ? NULL : rdma_create_event_channel();
     if (!channel || fcntl(channel->fd, F_SETFL, O_NONBLOCK)) {
         note_failure(NULL, "cannot open rdma_cm: %s", strerror(errno));
         channel = NULL;
@@ -439,20 +567,14 @@ connections_init(int fds[CONNECTIONS_N_FDS])
     fds[1] = channel ? channel->fd : -1;
 }
 
-/* Returns a packet in the version of the last configuration. */
 const struct gateway_status *
 connections_get_status(void)
 {
-    status.version = config ? config->version : GATEWAY_MSG_OLDEST_VERSION;
+    status.version = GATEWAY_MSG_VERSION;
     status.pinned = links_bytes + portals_count_bytes();
     status.n_links = 0;
     FOR_EACH_CONNECTION (c) {
-        if (!c->shown.is_live) {
-            c->shown.is_live = link_is_live(&c->link, &c->shown.subsystem);
-        }
-        memcpy((uint8_t *) &status + gateway_status_size(&status), &c->shown,
-               gateway_link_size(status.version));
-        status.n_links++;
+        status.links[status.n_links++] = c->shown;
     }
     return &status;
 }

@@ -8,7 +8,8 @@
  * ======================
  *
  * For each request of the guest the gateway connects to the array, and gives
- * the guest the array's answer.  The end of either connection ends the other.
+ * the guest the array's answer.  The end of either connection ends the other,
+ * and the array's is always the first to go.
  *
  * Place: the main loop calls connections_run() when one of the descriptors of
  * connections_init() is readable, and after the time that it has returned.

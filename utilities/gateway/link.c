@@ -10,18 +10,20 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-#include "gateway/queue.h"
-
 #define MAX_DEVICES 16
 #define MAX_SGES 2              /* A command, and its inline data. */
 #define BATCH 32                /* Completions of one poll. */
 #define STEP_SHIFT 32           /* In a work request's id, above the index. */
 
+/* The array can fetch nothing after this, however late the main thread is. */
 static void
 fail(struct link *link, const char *what, const char *why)
 {
     if (!link->has_failed) {
         link->has_failed = true;
+        ibv_modify_qp(link->array.id->qp,
+                      &(struct ibv_qp_attr) { .qp_state = IBV_QPS_ERR },
+                      IBV_QP_STATE);
         snprintf(link->failure, sizeof link->failure, "%s%s", what, why);
         eventfd_write(link->wake_fd, 1);
     }
@@ -141,6 +143,26 @@ is_working(const struct link *link)
     return link->queue && !link->has_failed;
 }
 
+/* Tells the other threads what the last work on the queue has changed of
+ * 'old', and of 'had_write'. */
+static void
+announce(struct link *link, const struct queue_facts *old, bool had_write)
+{
+    const struct queue_facts now = queue_get_facts(link->queue);
+    bool has_write = queue_has_open_write(link->queue);
+
+    if (has_write && !link->is_watched) {
+        link->is_watched = true;
+        eventfd_write(link->watch_fd, 1);
+    }
+    if (now.is_live != old->is_live || now.ana != old->ana
+        || now.subsystem != old->subsystem
+        || (link->is_quiescing && had_write && !has_write)) {
+        link->has_news = true;
+        eventfd_write(link->wake_fd, 1);
+    }
+}
+
 /* The pool has pages for commands of 'link_'. */
 static void
 resume(void *link_)
@@ -149,7 +171,10 @@ resume(void *link_)
 
     pthread_mutex_lock(&link->mutex);
     if (is_working(link)) {
+        const struct queue_facts old = queue_get_facts(link->queue);
+
         queue_resume(link->queue, clock_now_ns());
+        announce(link, &old, false);
     }
     pthread_mutex_unlock(&link->mutex);
 }
@@ -166,19 +191,45 @@ serve(const struct link_side *side)
     }
 
     struct pool *pool = &link->portal->pool;
-    bool was_live = queue_is_live(link->queue);
+    const struct queue_facts old = queue_get_facts(link->queue);
+    bool had_write = queue_has_open_write(link->queue);
     drain(side);
     if (ibv_req_notify_cq(side->cq, 0)) {
         fail(link, "cannot arm a completion queue", "");
     }
     drain(side);
-
-    bool has_news = was_live != queue_is_live(link->queue);
+    announce(link, &old, had_write);
     pthread_mutex_unlock(&link->mutex);
     pool_wake(pool);
-    if (has_news || pool_needs_segment(pool)) {
+    if (pool_needs_segment(pool)) {
         eventfd_write(link->wake_fd, 1);
     }
+}
+
+/* Calls queue_watch() if that is due.  Returns the time for the next call, or
+ * 0 if 'watch_fd' will tell. */
+uint64_t
+link_watch(struct link *link)
+{
+    uint64_t due_ns = 0;
+
+    if (!link->is_watched) {
+        return 0;
+    }
+
+    /* After a stall of the process, answers may wait in the CQs. */
+    serve(&link->array);
+    serve(&link->guest);
+
+    pthread_mutex_lock(&link->mutex);
+    const char *violation = !is_working(link) ? NULL
+        : queue_watch(link->queue, clock_now_ns(), &due_ns);
+    if (violation) {
+        fail(link, violation, "");
+    }
+    link->is_watched = due_ns != 0;
+    pthread_mutex_unlock(&link->mutex);
+    return due_ns;
 }
 
 /* Ends the process if the device is removed: librdmacm cannot let go of one.
@@ -270,10 +321,11 @@ close_side(struct link_side *side)
 
 /* 'link' is all zeros. */
 void
-link_init(struct link *link, int wake_fd)
+link_init(struct link *link, int wake_fd, int watch_fd)
 {
     pthread_mutex_init(&link->mutex, NULL);
     link->wake_fd = wake_fd;
+    link->watch_fd = watch_fd;
     link->guest.link = link->array.link = link;
 }
 
@@ -344,7 +396,7 @@ link_close(struct link *link)
     pthread_mutex_lock(&link->mutex);
     struct queue *queue = link->queue;
     link->queue = NULL;
-    link->has_failed = false;
+    link->has_failed = link->is_quiescing = link->has_news = false;
     pthread_mutex_unlock(&link->mutex);
 
     close_side(&link->array);
@@ -361,15 +413,57 @@ link_close(struct link *link)
     link->size = 0;
 }
 
-/* Returns as queue_is_live(), and stores the queue's subsystem. */
-bool
-link_is_live(struct link *link, uint64_t *subsystemp)
+/* The first step of link_close(), of which the guest hears nothing. */
+void
+link_leave_array(struct link *link)
 {
     pthread_mutex_lock(&link->mutex);
-    bool is_live = link->queue && queue_is_live(link->queue);
-    *subsystemp = link->queue ? queue_get_subsystem(link->queue) : 0;
+    bool is_open = link->queue != NULL;
+    if (is_open) {
+        fail(link, "", "");
+    }
     pthread_mutex_unlock(&link->mutex);
-    return is_live;
+    if (is_open) {
+        rdma_disconnect(link->array.id);
+    }
+}
+
+/* As queue_set_quiescing(), for an open link.  The main thread is woken when
+ * the last write has its reply. */
+void
+link_set_quiescing(struct link *link, bool is_quiescing)
+{
+    pthread_mutex_lock(&link->mutex);
+    bool resumes = link->is_quiescing && !is_quiescing;
+    link->is_quiescing = is_quiescing;
+    queue_set_quiescing(link->queue, is_quiescing);
+    pthread_mutex_unlock(&link->mutex);
+    if (resumes) {
+        resume(link);
+    }
+}
+
+bool
+link_has_open_write(struct link *link)
+{
+    pthread_mutex_lock(&link->mutex);
+    bool has_write = is_working(link) && queue_has_open_write(link->queue);
+    pthread_mutex_unlock(&link->mutex);
+    return has_write;
+}
+
+/* Returns false unless the facts may have changed since the last call. */
+bool
+link_take_facts(struct link *link, struct queue_facts *facts)
+{
+    if (!link->has_news) {
+        return false;
+    }
+    pthread_mutex_lock(&link->mutex);
+    link->has_news = false;
+    *facts = queue_get_facts(link->queue);
+    pthread_mutex_unlock(&link->mutex);
+    return true;
 }
 
 /* If so, 'failure' does not change any more. */

@@ -13,14 +13,17 @@
  *
  * Place: connections.c opens and closes links.  queue.c says what to post.
  *
- * Thread-safety: the main thread calls all functions.  The memory of a link
- * must stay for ever, since a thread may hold an event for a closed one. */
+ * Thread-safety: the main thread calls all functions but link_watch().  The
+ * memory of a link must stay for ever, since a thread may hold an event for a
+ * closed one. */
 
 #include <pthread.h>
 #include <rdma/rdma_cma.h>
+#include <stdatomic.h>
 #include <stdbool.h>
 
 #include "gateway/portal.h"
+#include "gateway/queue.h"
 
 #define LINK_FAILURE_SIZE 160
 
@@ -35,11 +38,18 @@ struct link_side {
 struct link {
     pthread_mutex_t mutex;
     int wake_fd;                /* An eventfd, for the main thread. */
+    int watch_fd;               /* An eventfd, for link_watch(). */
 
     /* Guarded by 'mutex'. */
     struct queue *queue;        /* NULL unless the link is open. */
-    bool has_failed;            /* It posts nothing more. */
+    bool has_failed;            /* It has left the array, and posts nothing. */
+    bool is_quiescing;          /* As its queue. */
     char failure[LINK_FAILURE_SIZE];    /* Empty after a plain disconnect. */
+
+    /* Written under 'mutex'.  Without it they are hints, which an eventfd
+     * follows. */
+    atomic_bool is_watched;     /* link_watch() is due. */
+    atomic_bool has_news;       /* For link_take_facts(). */
 
     /* The main thread's, and immutable while the link is open. */
     struct link_side guest, array;
@@ -48,11 +58,15 @@ struct link {
     size_t size;                /* Of 'memory'. */
 };
 
-void link_init(struct link *, int wake_fd);
+void link_init(struct link *, int wake_fd, int watch_fd);
 size_t link_get_size(const struct nvme_request *);
 int link_open(struct link *, const struct nvme_request *);
 void link_close(struct link *);
 bool link_has_failed(struct link *);
-bool link_is_live(struct link *, uint64_t *subsystemp);
+void link_leave_array(struct link *);
+void link_set_quiescing(struct link *, bool is_quiescing);
+bool link_has_open_write(struct link *);
+bool link_take_facts(struct link *, struct queue_facts *);
+uint64_t link_watch(struct link *);
 
 #endif /* gateway/link.h */

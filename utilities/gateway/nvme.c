@@ -7,14 +7,18 @@
 #include <string.h>
 
 #include "wire/cm-msg.h"
+#include "wire/gateway-msg.h"
 
 /* Offsets. */
 enum { REQUEST_FORMAT = 0, REQUEST_QUEUE = 2, REQUEST_SQ_SIZE = 6 };
 enum {
     COMMAND_OPCODE = 0, COMMAND_FLAGS = 1, COMMAND_ID = 2, COMMAND_FCTYPE = 4,
     SGL_ADDRESS = 24, SGL_SIZE = 32, SGL_KEY = 35, SGL_TYPE = 39,
-    COMMAND_CNS = 40,
+    COMMAND_CNS = 40, COMMAND_LOG = 40, COMMAND_LOG_FLAGS = 41,
+    COMMAND_LOG_OFFSET = 48,
 };
+enum { ANA_N_GROUPS = 8, ANA_GROUPS = 16 };
+enum { GROUP_ID = 0, GROUP_N_IDS = 4, GROUP_STATE = 16, GROUP_SIZE = 32 };
 enum { CONNECT_SUBSYSTEM = 256, CONNECT_HOST = 512, NQN_SIZE = 256 };
 enum { REJECTION_STATUS = 2 };
 enum { RESPONSE_ID = 12, RESPONSE_STATUS = 14 };
@@ -22,8 +26,12 @@ enum { IDENTITY_MDTS = 77, IDENTITY_IOCCSZ = 1792, IDENTITY_MSDBD = 1803 };
 
 /* Values. */
 enum { OPCODE_IDENTIFY = 6, OPCODE_FABRICS = 0x7f, FCTYPE_CONNECT = 1 };
+enum { OPCODE_GET_LOG = 2, OPCODE_EVENT = 0x0c, OPCODE_KEEP_ALIVE = 0x18 };
+enum { LOG_ANA = 0x0c, LOG_ONLY_GROUPS = 1 };
+enum { STATE_OPTIMIZED = 1, STATE_NON_OPTIMIZED = 2, STATE_MASK = 0xf };
+enum { STATUS_ANA_FIRST = 0x301, STATUS_ANA_LAST = 0x303 };
 enum { TYPE_INLINE = 1, TYPE_KEYED = 0x40, TYPE_INVALIDATE = 0x4f };
-enum { WAY_TO_ARRAY = 1, WAY_MASK = 3 };
+enum { WAY_TO_ARRAY = 1, WAY_TO_GUEST = 2, WAY_MASK = 3 };
 enum { FUSE_FIRST = 1, FUSE_SECOND = 2, FUSE_MASK = 3 };
 enum { CNS_CONTROLLER = 1, IOCCSZ_UNIT = 16, MAX_MDTS = 7 };
 
@@ -71,7 +79,7 @@ nvme_decode_request(const uint8_t *data, size_t size, struct nvme_request *r)
 }
 
 void
-nvme_decode_command(const uint8_t capsule[NVME_COMMAND_SIZE],
+nvme_decode_command(const uint8_t capsule[NVME_COMMAND_SIZE], bool is_admin,
                     struct nvme_command *c)
 {
     uint8_t opcode = capsule[COMMAND_OPCODE], type = capsule[SGL_TYPE];
@@ -85,8 +93,15 @@ nvme_decode_command(const uint8_t capsule[NVME_COMMAND_SIZE],
         .ends_pair = (capsule[COMMAND_FLAGS] & FUSE_MASK) == FUSE_SECOND,
         .connects = opcode == OPCODE_FABRICS
                     && capsule[COMMAND_FCTYPE] == FCTYPE_CONNECT,
-        .identifies = opcode == OPCODE_IDENTIFY
+        .identifies = is_admin && opcode == OPCODE_IDENTIFY
                       && capsule[COMMAND_CNS] == CNS_CONTROLLER,
+        .reads_ana = is_admin && opcode == OPCODE_GET_LOG
+                     && capsule[COMMAND_LOG] == LOG_ANA
+                     && !get_le(capsule + COMMAND_LOG_OFFSET, 8),
+        .keeps_alive = is_admin && opcode == OPCODE_KEEP_ALIVE,
+        .is_write = way != WAY_TO_GUEST && opcode != OPCODE_FABRICS
+                    && !(is_admin && (opcode == OPCODE_EVENT
+                                      || opcode == OPCODE_KEEP_ALIVE)),
         .is_inline = type == TYPE_INLINE,
     };
     if ((type != TYPE_KEYED && type != TYPE_INVALIDATE)
@@ -121,12 +136,65 @@ nvme_response_id(const uint8_t response[NVME_RESPONSE_SIZE])
     return get_le(response + RESPONSE_ID, 2);
 }
 
+/* Returns the status code, with its type above it. */
+static uint16_t
+get_status(const uint8_t response[NVME_RESPONSE_SIZE])
+{
+    const unsigned int code_and_type = 0x7ff;
+
+    return get_le(response + RESPONSE_STATUS, 2) >> 1 & code_and_type;
+}
+
 bool
 nvme_response_is_success(const uint8_t response[NVME_RESPONSE_SIZE])
 {
-    const unsigned int code_and_type = 0xffe;
+    return !get_status(response);
+}
 
-    return !(get_le(response + RESPONSE_STATUS, 2) & code_and_type);
+/* Has the namespace's ANA state made the array refuse the command? */
+bool
+nvme_response_is_ana(const uint8_t response[NVME_RESPONSE_SIZE])
+{
+    return get_status(response) >= STATUS_ANA_FIRST
+           && get_status(response) <= STATUS_ANA_LAST;
+}
+
+/* Returns the enum gateway_ana of the 'log' that 'command' has read, which is
+ * GATEWAY_ANA_UNTOLD if the log is cut short.  Groups without namespaces do
+ * not count.  Gateways of all releases must agree on the number of a set. */
+uint32_t
+nvme_judge_ana(const uint8_t command[NVME_COMMAND_SIZE], const uint8_t *log,
+               size_t size)
+{
+    const uint64_t odd = UINT64_C(0x9e3779b97f4a7c15);
+    bool has_ids = !(command[COMMAND_LOG_FLAGS] & LOG_ONLY_GROUPS);
+    bool has_accessible = false, has_inaccessible = false;
+    uint64_t at = ANA_GROUPS;
+    uint32_t sum = 0;
+
+    if (size < ANA_GROUPS) {
+        return GATEWAY_ANA_UNTOLD;
+    }
+    for (size_t n = get_le(log + ANA_N_GROUPS, 2); n; n--) {
+        if (at + GROUP_SIZE > size) {
+            return GATEWAY_ANA_UNTOLD;
+        }
+
+        uint64_t x = get_le(log + at + GROUP_ID, 4) * odd;
+        uint64_t n_ids = get_le(log + at + GROUP_N_IDS, 4);
+        uint8_t state = log[at + GROUP_STATE] & STATE_MASK;
+        if (has_ids && !n_ids) {
+            /* No I/O depends on it. */
+        } else if (state == STATE_OPTIMIZED || state == STATE_NON_OPTIMIZED) {
+            has_accessible = true;
+        } else {
+            has_inaccessible = true;
+            sum += (x ^ x >> 29) * odd >> 32;
+        }
+        at += GROUP_SIZE + sizeof(uint32_t) * n_ids;
+    }
+    return !has_inaccessible ? GATEWAY_ANA_ALL
+           : !has_accessible ? GATEWAY_ANA_NONE : sum | 1U << 31;
 }
 
 /* Lowers the limits in the data of Identify Controller to the gateway's: the

@@ -50,7 +50,10 @@ struct nvme_command {
     bool starts_pair;           /* The first of two fused commands. */
     bool ends_pair;             /* The second. */
     bool connects;              /* Connect, whose data name a subsystem. */
-    bool identifies;            /* Identify Controller, on an admin queue. */
+    bool identifies;            /* Identify Controller. */
+    bool reads_ana;             /* Get Log Page for ANA. */
+    bool keeps_alive;           /* Keep Alive. */
+    bool is_write;              /* It may change what the array stores. */
     bool is_inline;             /* Its data, if any, are in the capsule. */
     bool is_unfit;              /* Its descriptor is beyond the limits. */
 
@@ -65,11 +68,14 @@ struct nvme_command {
 enum nvme_rejection nvme_decode_request(const uint8_t *, size_t size,
                                         struct nvme_request *);
 void nvme_decode_command(const uint8_t capsule[NVME_COMMAND_SIZE],
-                         struct nvme_command *);
+                         bool is_admin, struct nvme_command *);
 void nvme_set_buffer(uint8_t capsule[NVME_COMMAND_SIZE], uint64_t address,
                      uint32_t size, uint32_t key);
 uint16_t nvme_response_id(const uint8_t response[NVME_RESPONSE_SIZE]);
 bool nvme_response_is_success(const uint8_t response[NVME_RESPONSE_SIZE]);
+bool nvme_response_is_ana(const uint8_t response[NVME_RESPONSE_SIZE]);
+uint32_t nvme_judge_ana(const uint8_t command[NVME_COMMAND_SIZE],
+                        const uint8_t *log, size_t size);
 void nvme_limit_controller(uint8_t *identity, size_t size);
 uint64_t nvme_hash_subsystem(const uint8_t *connect_data, size_t size);
 const char *nvme_explain_rejection(const uint8_t *private_data, size_t size);

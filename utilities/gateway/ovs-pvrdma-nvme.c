@@ -62,7 +62,7 @@ read_agent(void)
         if (size < 0 && errno == EAGAIN) {
             break;
         }
-        if (gateway_msg_is_known(received.version)
+        if (received.version == GATEWAY_MSG_VERSION
             && size == (int64_t) gateway_config_size(&received)) {
             connections_configure(memcpy(&config, &received, size));
         } else {

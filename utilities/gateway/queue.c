@@ -6,6 +6,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "wire/gateway-msg.h"
+
 #define N_BUCKETS 256
 
 /* A receive of the guest's QP. */
@@ -48,13 +50,14 @@ struct queue {
     struct io *unpaired;        /* A first fused command, before the next. */
     uint32_t n_unanswered;      /* I/Os whose response is not posted. */
     uint32_t n_waiting;         /* Requests that the pool has yet to return. */
+    uint32_t n_open_writes;
+    bool is_quiescing;          /* Only Keep Alive is passed. */
 
     uint64_t leased_until_ns;   /* Commands may pass before this time. */
     uint64_t probed_ns;         /* When the last probe was posted. */
     bool is_probing;            /* That probe has not completed. */
 
-    uint64_t subsystem;         /* Of the last Connect command, or 0. */
-    bool is_live;               /* See queue_is_live(). */
+    struct queue_facts facts;
 };
 
 static uint8_t *
@@ -234,7 +237,8 @@ take_capsule(struct queue *q)
     *io = (struct io) { .capsule = c - q->capsules, .is_fetching = true };
     memcpy(command_data(q, io), capsule_data(q, io->capsule),
            NVME_COMMAND_SIZE);
-    nvme_decode_command(command_data(q, io), &io->command);
+    nvme_decode_command(command_data(q, io), q->config.is_admin,
+                        &io->command);
     if (find_open(q, io->command.id)) {
         return "the guest sent two commands with one id";
     }
@@ -276,12 +280,13 @@ static void
 pass(struct queue *q, struct io *io)
 {
     if (io->command.connects) {
-        q->subsystem = nvme_hash_subsystem(payload(io), io->size);
+        q->facts.subsystem = nvme_hash_subsystem(payload(io), io->size);
     }
     if (!io->command.is_inline) {
         nvme_set_buffer(command_data(q, io), (uintptr_t) payload(io), io->size,
                         io->size ? io->segment->key : 0);
     }
+    q->n_open_writes += io->command.is_write;
     io->n_awaited = 2;          /* The reply can precede the completion. */
     post_io(q, io, (struct queue_work) { .step = QUEUE_PASS,
                                          .message = command_data(q, io),
@@ -301,8 +306,11 @@ queue_resume(struct queue *q, uint64_t now_ns)
         start(q, LIST_ELEMENT(r, struct io, request));
     }
     if (!list_is_empty(&q->ready) && check_lease(q)) {
-        LIST_FOR_EACH_POP (struct io, io, node, &q->ready) {
-            pass(q, io);
+        LIST_FOR_EACH_SAFE (struct io, io, node, &q->ready) {
+            if (!q->is_quiescing || io->command.keeps_alive) {
+                list_remove(&io->node);
+                pass(q, io);
+            }
         }
     }
 }
@@ -342,9 +350,19 @@ respond_if_due(struct queue *q, struct io *io)
         return;
     }
     q->n_unanswered--;
+    q->n_open_writes -= io->command.is_write;
+    if (!q->config.is_admin) {
+        q->facts.ana = nvme_response_is_ana(io->response) ? GATEWAY_ANA_SOME
+                                                          : GATEWAY_ANA_UNTOLD;
+    }
     if (io->command.to_guest && nvme_response_is_success(io->response)) {
-        if (io->command.identifies && q->config.is_admin) {
+        if (io->command.identifies) {
             nvme_limit_controller(payload(io), io->size);
+        } else if (io->command.reads_ana) {
+            uint32_t ana = nvme_judge_ana(command_data(q, io), payload(io),
+                                          io->size);
+
+            q->facts.ana = ana ? ana : q->facts.ana;
         }
         post_io(q, io, (struct queue_work) { .step = QUEUE_STORE }, true);
     }
@@ -386,7 +404,8 @@ release_pages(const struct queue *q, struct io *io)
 static void
 finish(struct queue *q, struct io *io)
 {
-    q->is_live = q->is_live || nvme_response_is_success(io->response);
+    q->facts.is_live = q->facts.is_live
+                       || nvme_response_is_success(io->response);
     renew_lease(q, io->posted_ns);
     release_pages(q, io);
     list_push_back(&q->idle, &io->node);
@@ -428,19 +447,44 @@ queue_complete(struct queue *q, enum queue_step step, uint32_t index,
     return violation ? violation : advance(q);
 }
 
-/* Has the guest's QP acknowledged a response of success?  The first command is
- * NVMe's Connect, and the guest uses no path before it has that response. */
-bool
-queue_is_live(const struct queue *q)
+/* Looks after the guest while a write is open.  Returns as queue_complete().
+ * Stores the time for the next call, or 0 if none is needed before the next
+ * write.  A busy queue asks for a call each second, so that few writes do. */
+const char *
+queue_watch(struct queue *q, uint64_t now_ns, uint64_t *due_nsp)
 {
-    return q->is_live;
+    uint64_t lost_ns = q->leased_until_ns - QUEUE_LEASE_NS + QUEUE_LOST_NS;
+
+    q->now_ns = now_ns;
+    *due_nsp = now_ns < q->leased_until_ns ? q->leased_until_ns : 0;
+    if (q->n_open_writes && now_ns >= lost_ns) {
+        return "the VM was silent while a write was open, so the gateway has "
+               "left the array; the guest will connect again";
+    }
+    if (q->n_open_writes && !check_lease(q)) {
+        *due_nsp = MIN(now_ns + QUEUE_LEASE_NS / 2, lost_ns);
+    }
+    return NULL;
 }
 
-/* Returns nvme_hash_subsystem() of the queue's Connect command, or 0. */
-uint64_t
-queue_get_subsystem(const struct queue *q)
+/* A quiescing queue keeps the guest's commands, but for Keep Alive.  After
+ * the end of that, queue_resume() passes them. */
+void
+queue_set_quiescing(struct queue *q, bool is_quiescing)
 {
-    return q->subsystem;
+    q->is_quiescing = is_quiescing;
+}
+
+bool
+queue_has_open_write(const struct queue *q)
+{
+    return q->n_open_writes;
+}
+
+struct queue_facts
+queue_get_facts(const struct queue *q)
+{
+    return q->facts;
 }
 
 /* Returns a queue that has posted its receives, or NULL without memory. */

@@ -20,6 +20,10 @@
  * last QUEUE_LEASE_NS; else a PROBE asks it.  So a gateway that was stopped or
  * cut off passes nothing that the guest has given up meanwhile.
  *
+ * A write is *open* from its PASS to its REPLY, and the array can fetch its
+ * data all that time.  So the queue goes on probing then, and fails when it
+ * has lost the guest (CM_MSG_FENCES).
+ *
  * A capsule is copied out of its receive, which is posted again at once.  So a
  * deep queue needs no more than QUEUE_RECEIVES().  In a longer burst the
  * guest's QP gets an RNR NAK, and repeats its capsule later.
@@ -37,8 +41,10 @@
 
 #include "base/clock.h"
 #include "gateway/pool.h"
+#include "wire/cm-msg.h"
 
 #define QUEUE_LEASE_NS CLOCK_NS_PER_S
+#define QUEUE_LOST_NS (CM_LOST_MS * CLOCK_NS_PER_MS)
 
 /* For a queue of DEPTH commands: its receives on the guest's QP, and the
  * requests that this QP may have to hold.  The array's QP needs DEPTH of each.
@@ -89,13 +95,25 @@ struct queue_config {
     void *aux;
 };
 
+/* What the agent is to know. */
+struct queue_facts {
+    uint64_t subsystem;         /* nvme_hash_subsystem() of Connect, or 0. */
+    uint32_t ana;               /* As in struct gateway_link. */
+
+    /* The guest's QP has acknowledged a response of success.  The first
+     * command is Connect, and the guest uses no path before that response. */
+    bool is_live;
+};
+
 struct queue *queue_create(const struct queue_config *);
 void queue_destroy(struct queue *);
 const char *queue_complete(struct queue *, enum queue_step, uint32_t index,
                            uint32_t size, uint64_t now_ns);
 void queue_resume(struct queue *, uint64_t now_ns);
+const char *queue_watch(struct queue *, uint64_t now_ns, uint64_t *due_nsp);
+void queue_set_quiescing(struct queue *, bool is_quiescing);
 
-bool queue_is_live(const struct queue *);
-uint64_t queue_get_subsystem(const struct queue *);
+bool queue_has_open_write(const struct queue *);
+struct queue_facts queue_get_facts(const struct queue *);
 
 #endif /* gateway/queue.h */

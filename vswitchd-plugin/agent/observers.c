@@ -18,6 +18,7 @@
 #include "agent/connect/far-wish.h"
 #include "agent/connect/marks.h"
 #include "agent/handlers.h"
+#include "agent/gateway/gateway-rows.h"
 #include "agent/peer/relay.h"
 #include "agent/port/counters-page.h"
 #include "agent/port/registry.h"
@@ -156,6 +157,7 @@ rows_sync(struct ovsdb_idl *idl, struct ovsdb_idl_txn *txn, const char *host)
 {
     translations_sync(idl, txn, host);
     live_paths_sync(idl, txn, host);
+    gateway_rows_sync(idl, txn, host);
     ports_in_use_sync(idl, host);
 }
 
@@ -184,6 +186,7 @@ observers_init(void)
         .run = rows_run,
         .wait = rows_wait,
         .sync = rows_sync,
+        .read = gateway_rows_read,
     };
 
     cluster.key = registry_get_key();

@@ -12,11 +12,16 @@
 #include "util.h"
 #include "wire/gateway-msg.h"
 
+#define PATH_BYTES (UINT64_C(10) << 20)
+
 static struct handover_step step;
+static uint64_t max_pinned = UINT64_MAX;
 
 /* A word is a gateway's letter, the digits of an address and a subsystem, and
  * marks.  Gateways with small letters retire.  Marks: "!" forced, "a" admin,
- * "p" partial, "?" unknown, "x" unreached, "r" no route back. */
+ * "p" partial, "?" unknown, "x" unreached, "r" no route back, "s" settling,
+ * "l" local, "Q" 600 queues.  ANA: "n" none, "u" untold, "m" some, and "g" or
+ * "h" for two sets of groups.  The queues of a path pin PATH_BYTES. */
 static struct handover_path
 parse(const char *word)
 {
@@ -29,11 +34,19 @@ parse(const char *word)
             .state = strchr(marks, 'a') ? GATEWAY_PATH_ADMIN
                      : strchr(marks, 'p') ? GATEWAY_PATH_PARTIAL
                      : strchr(marks, '?') ? GATEWAY_PATH_UNKNOWN
+                     : strchr(marks, 's') ? GATEWAY_PATH_SETTLING
                      : GATEWAY_PATH_LIVE,
+            .ana = strchr(marks, 'n') ? GATEWAY_ANA_NONE
+                   : strchr(marks, 'u') ? GATEWAY_ANA_UNTOLD
+                   : strchr(marks, 'm') ? GATEWAY_ANA_SOME
+                   : strpbrk(marks, "gh") ? (uint32_t) *strpbrk(marks, "gh")
+                   : GATEWAY_ANA_ALL,
+            .n_queues = strchr(marks, 'Q') ? 600 : 2, .n_bytes = PATH_BYTES,
         },
         .retirement = word[0] < 'a' ? RETIRE_NO
                       : strchr(marks, '!') ? RETIRE_FORCED : RETIRE_SAFELY,
         .is_reached = !strchr(marks, 'x'),
+        .is_local = strchr(marks, 'l'), .uplink = "up",
         .way = strchr(marks, 'r') ? HANDOVER_NO_ROUTE : HANDOVER_ROUTED,
     };
 }
@@ -51,7 +64,7 @@ next(const char *text, enum handover_verdict verdict, const char *ending)
         paths[n++] = parse(word);
     }
 
-    bool is_right = handover_plan(&step, paths, n, &array) == verdict;
+    bool is_right = handover_plan(&step, paths, n, max_pinned, &array) == verdict;
     for (size_t i = 0; i < step.n; i++) {
         seen[2 * i] = step.paths[i].gateway[0];
         seen[2 * i + 1] = (char) step.paths[i].path.array.s6_addr[15];
@@ -102,6 +115,53 @@ test_handover_keeps_a_last_path(void)
 }
 
 static void
+test_handover_counts_usable_paths(void)
+{
+    /* multipathd needs time, also if the operator would accept a pause. */
+    CU_ASSERT(first("a11 B21s", HANDOVER_SETTLING, ""));
+    CU_ASSERT(first("a11! b21s!", HANDOVER_ENDING, "b2"));
+    CU_ASSERT(first("a11s! b21s!", HANDOVER_SETTLING, ""));
+    CU_ASSERT(first("a11 b21", HANDOVER_ENDING, "a1"));
+    CU_ASSERT(next("A11s b21", HANDOVER_SETTLING, "a1"));
+
+    /* Active and standby. */
+    CU_ASSERT(first("a11 B21n", HANDOVER_LAST_ACCESSIBLE, ""));
+    CU_ASSERT(first("a11 b21n", HANDOVER_ENDING, "b2"));
+    CU_ASSERT(next("a11 B21n", HANDOVER_LAST_ACCESSIBLE, ""));
+
+    /* Each controller has its own groups. */
+    CU_ASSERT(first("a11g B21h", HANDOVER_LAST_ACCESSIBLE, ""));
+    CU_ASSERT(first("a11g a21h B31g B41h", HANDOVER_ENDING, "a1a2"));
+    CU_ASSERT(first("a11g B21", HANDOVER_ENDING, "a1"));
+    CU_ASSERT(first("a11m B21m", HANDOVER_LAST_ACCESSIBLE, ""));
+
+    /* Gateways of 0.8.0. */
+    CU_ASSERT(first("a11u b21u", HANDOVER_UNKNOWN_PATH, ""));
+    CU_ASSERT(first("a11u B21", HANDOVER_ENDING, "a1"));
+}
+
+static void
+test_handover_needs_room(void)
+{
+    max_pinned = 2 * (PATH_BYTES + GATEWAY_POOL_BYTES);
+    CU_ASSERT(first("a11 B21l", HANDOVER_ENDING, "a1"));
+    CU_ASSERT(first("a11l b21l", HANDOVER_ENDING, "a1"));
+    max_pinned--;
+    CU_ASSERT(first("a11 B21l", HANDOVER_NO_ROOM, ""));
+    CU_ASSERT(first("a11l b21l", HANDOVER_NO_ROOM, ""));
+    CU_ASSERT(first("a11 B21", HANDOVER_ENDING, "a1"));
+    max_pinned = UINT64_MAX;
+    CU_ASSERT(first("a11Q B21lQ", HANDOVER_NO_ROOM, ""));
+}
+
+static void
+test_handover_takes_a_return_to_a_retiring_gateway(void)
+{
+    CU_ASSERT(first("a11 b21", HANDOVER_ENDING, "a1"));
+    CU_ASSERT(next("b21 c11", HANDOVER_ENDING, "b2"));
+}
+
+static void
 test_handover_obeys_the_operator(void)
 {
     CU_ASSERT(first("a10?! a20?!", HANDOVER_ENDING, "a1"));
@@ -133,7 +193,7 @@ test_handover_finds_paths(void)
         };
     }
 
-    size_t n = gateway_paths_find(&status, &paths);
+    size_t n = gateway_paths_find(&status, 0, &paths);
     for (size_t i = 0; i < n; i++) {
         gateway_path_format(&paths[i], &text);
     }
@@ -157,9 +217,64 @@ test_handover_finds_paths(void)
     free(paths);
 }
 
+/* Returns the only path of an admin queue and an I/O queue. */
+static struct gateway_path
+judge(uint32_t version, uint32_t logged, uint32_t seen, int64_t changed_ms)
+{
+    static struct gateway_status status = { .n_links = 2 };
+    struct gateway_path *paths = NULL;
+
+    status.version = version;
+    for (int i = 0; i < 2; i++) {
+        status.links[i] = (struct gateway_link) {
+            .queue = i, .is_live = 1, .subsystem = 1, .n_bytes = 100,
+            .ana = i ? seen : logged, .changed_ms = i ? 0 : changed_ms,
+        };
+    }
+    CU_ASSERT_FATAL(gateway_paths_find(&status, 50, &paths) == 1);
+
+    struct gateway_path path = paths[0];
+    free(paths);
+    return path;
+}
+
+static bool
+is_live_for_0_8(struct gateway_path path)
+{
+    struct ds text = DS_EMPTY_INITIALIZER;
+
+    gateway_path_format(&path, &text);
+
+    bool is_live = strstr(ds_cstr(&text), "/live");
+    ds_destroy(&text);
+    return is_live;
+}
+
+static void
+test_handover_judges_paths(void)
+{
+    const uint32_t now = GATEWAY_MSG_VERSION, some = GATEWAY_ANA_SOME;
+    const struct gateway_path plain = judge(now, 0, 0, 50);
+
+    CU_ASSERT(plain.state == GATEWAY_PATH_LIVE && plain.ana == GATEWAY_ANA_ALL
+              && plain.n_queues == 2 && plain.n_bytes == 200);
+    CU_ASSERT(judge(now, 0, 0, 51).state == GATEWAY_PATH_SETTLING);
+    CU_ASSERT(judge(now, 0, some, 0).ana == some);
+    CU_ASSERT(judge(now, 77, some, 0).ana == 77);
+    CU_ASSERT(judge(2, 0, 0, 0).ana == GATEWAY_ANA_UNTOLD);
+
+    CU_ASSERT(is_live_for_0_8(plain) && is_live_for_0_8(judge(2, 0, 0, 0)));
+    CU_ASSERT(!is_live_for_0_8(judge(now, 0, 0, 51)));
+    CU_ASSERT(!is_live_for_0_8(judge(now, GATEWAY_ANA_NONE, 0, 0)));
+}
+
 CU_TestInfo handover_tests[] = {
     { "fabrics in turn", test_handover_takes_fabrics_in_turn },
     { "last paths", test_handover_keeps_a_last_path },
+    { "usable paths", test_handover_counts_usable_paths },
+    { "room", test_handover_needs_room },
+    { "two handovers", test_handover_takes_a_return_to_a_retiring_gateway },
+    { "states of paths", test_handover_judges_paths },
     { "the operator's word", test_handover_obeys_the_operator },
     { "paths of links", test_handover_finds_paths },
     CU_TEST_INFO_NULL,

@@ -254,6 +254,18 @@ bed_reply(unsigned int held, uint16_t status, bool writes)
     }
 }
 
+/* Returns the time for the next call, as queue_watch(). */
+uint64_t
+bed_watch(void)
+{
+    uint64_t due_ns = 0;
+
+    if (!bed.violation) {
+        bed.violation = queue_watch(bed.queue, bed.now_ns, &due_ns);
+    }
+    return due_ns;
+}
+
 static bool
 run_pool(void)
 {

@@ -57,6 +57,7 @@ bool bed_run_guest(void);
 bool bed_run_array(void);
 void bed_reply(unsigned int held, uint16_t status, bool writes);
 void bed_reply_raw(uint16_t id, uint16_t status, uint32_t size);
+uint64_t bed_watch(void);
 void bed_settle(void);
 
 #endif /* unit/gateway/queue-bed.h */

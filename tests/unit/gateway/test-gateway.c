@@ -10,8 +10,10 @@
 
 #include "support/cunit-run.h"
 #include "unit/gateway/queue-bed.h"
+#include "wire/gateway-msg.h"
 
 enum { WRITE = 1, READ = 2, COMPARE = 5, IDENTIFY = 6, EVENT = 12 };
+enum { KEEP_ALIVE = 0x18 };
 enum { FIRST = 1 << 8, SECOND = 2 << 8, FABRICS = 0x7f };
 enum { INLINE = 1, LIST = 0x31, KEYED = 0x4f, FAILED = 4, MOST = 512 << 10 };
 
@@ -39,6 +41,12 @@ reply(unsigned int held, uint16_t status, bool writes)
 {
     bed_reply(held, status, writes);
     bed_settle();
+}
+
+static struct queue_facts
+facts(void)
+{
+    return queue_get_facts(bed.queue);
 }
 
 static void
@@ -206,14 +214,14 @@ test_gateway_tells_its_subsystem(void)
     bed_start();
     for (int i = 0; i < 2; i++) {
         send_keyed(FABRICS, connect, 1024);
-        CU_ASSERT(queue_get_subsystem(bed.queue) && !queue_is_live(bed.queue));
+        CU_ASSERT(facts().subsystem && !facts().is_live);
         bed_reply(0, i ? 0 : FAILED, false);
         while (bed_run_array()) {
         }
-        CU_ASSERT(!queue_is_live(bed.queue));   /* The guest has no answer. */
+        CU_ASSERT(!facts().is_live);    /* The guest has no answer. */
         bed_settle();
     }
-    CU_ASSERT(queue_is_live(bed.queue));
+    CU_ASSERT(facts().is_live);
 }
 
 static void
@@ -251,6 +259,102 @@ test_gateway_lowers_limits(void)
     }
     nvme_limit_controller(too_short, 1803);
     CU_ASSERT(!too_short[1803]);
+}
+
+/* Lets 'ns' pass, with each call that the queue asks for. */
+static void
+watch_for(uint64_t ns, bool guest_answers)
+{
+    uint64_t end_ns = bed.now_ns + ns;
+
+    for (uint64_t due_ns; (due_ns = bed_watch()) && due_ns <= end_ns
+                          && !bed.violation;) {
+        CU_ASSERT_FATAL(due_ns > bed.now_ns);
+        if (guest_answers) {
+            bed_settle();
+        }
+        bed.now_ns = due_ns;
+    }
+}
+
+static void
+test_gateway_leaves_without_its_guest(void)
+{
+    static const struct { uint8_t opcode; bool leaves; } rows[] = {
+        { WRITE, true }, { 8, true }, { READ }, { EVENT }, { KEEP_ALIVE },
+    };
+
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        bed_start();
+        send_keyed(rows[i].opcode, 1, rows[i].opcode <= READ ? 8192 : 0);
+        watch_for(10 * QUEUE_LOST_NS, true);
+        CU_ASSERT(!bed.violation && bed.n_held == 1);
+        watch_for(10 * QUEUE_LOST_NS, false);
+        CU_ASSERT(!bed.violation == !rows[i].leaves);
+        CU_ASSERT(bed.now_ns <= bed.proven_ns + QUEUE_LOST_NS);
+    }
+}
+
+static void
+test_gateway_quiesces(void)
+{
+    bed_start();
+    send_keyed(WRITE, 1, 8192);
+    queue_set_quiescing(bed.queue, true);
+    send_keyed(WRITE, 2, 8192);
+    send_keyed(READ, 3, 8192);
+    send_keyed(KEEP_ALIVE, 4, 0);
+    CU_ASSERT(bed.n_passed == 2 && queue_has_open_write(bed.queue));
+    reply(0, 0, false);
+    CU_ASSERT(bed.n_passed == 2 && !queue_has_open_write(bed.queue));
+
+    queue_set_quiescing(bed.queue, false);
+    queue_resume(bed.queue, bed.now_ns);
+    CU_ASSERT(bed.n_passed == 4 && queue_has_open_write(bed.queue));
+}
+
+/* Each character of 'states' is a group with one namespace, or without one for
+ * a blank.  The log lacks its last 'cut' bytes. */
+static uint32_t
+judge(const char *states, size_t cut)
+{
+    uint8_t log[256] = { [8] = strlen(states) }, *group = log + 16;
+
+    for (size_t i = 0; states[i]; i++) {
+        group[0] = i + 1;
+        group[4] = states[i] != ' ';
+        group[16] = states[i] == ' ' ? 3 : states[i] - '0';
+        group += 32 + 4 * group[4];
+    }
+    return nvme_judge_ana((uint8_t[64]) { 0 }, log, group - log - cut);
+}
+
+static void
+test_gateway_reads_ana(void)
+{
+    const uint8_t get_log[64] = { READ, [33] = 1, [39] = KEYED, 0x0c };
+
+    CU_ASSERT(judge("", 0) == GATEWAY_ANA_ALL);
+    CU_ASSERT(judge("1 2", 0) == GATEWAY_ANA_ALL);
+    CU_ASSERT(judge("34?", 0) == GATEWAY_ANA_NONE);
+    CU_ASSERT(judge("13", 0) > GATEWAY_ANA_SOME);
+    CU_ASSERT(judge("13", 0) == judge("24", 0));
+    CU_ASSERT(judge("13", 0) != judge("31", 0));
+    CU_ASSERT(judge("13", 5) == GATEWAY_ANA_UNTOLD);
+    CU_ASSERT(judge("", 1) == GATEWAY_ANA_UNTOLD);
+
+    bed_start();
+    bed_send(get_log, sizeof get_log);
+    bed_settle();
+    memcpy(bed.held[0].data + 8, (uint8_t[]) { 1, [12] = 1, [24] = 3 }, 25);
+    reply(0, 0, false);
+    CU_ASSERT(facts().ana == GATEWAY_ANA_NONE);
+
+    for (uint16_t status = 0x300; status <= 0x304; status++) {
+        const uint8_t response[16] = { [14] = status * 2 % 256, status / 128 };
+
+        CU_ASSERT(nvme_response_is_ana(response) == (status % 4 != 0));
+    }
 }
 
 static void
@@ -296,6 +400,9 @@ main(void)
         { "segments", test_gateway_uses_a_new_segment },
         { "subsystems", test_gateway_tells_its_subsystem },
         { "no late write", test_gateway_passes_no_late_write },
+        { "a lost guest", test_gateway_leaves_without_its_guest },
+        { "quiescing", test_gateway_quiesces },
+        { "ANA", test_gateway_reads_ana },
         { "limits", test_gateway_lowers_limits },
         { "refusals", test_gateway_refuses },
         CU_TEST_INFO_NULL,

@@ -34,7 +34,7 @@ pre_host_del(struct ctl_context *ctx)
               &pvrec_table_port_binding, &pvrec_table_port_gid,
               &pvrec_table_uplink, &pvrec_table_translation,
               &pvrec_table_live_path, &pvrec_table_switch, &pvrec_table_port,
-              &pvrec_table_native_endpoint);
+              &pvrec_table_native_endpoint, &pvrec_table_gateway_path);
 }
 
 static void
@@ -107,6 +107,7 @@ delete_host_rows(struct ctl_context *ctx, const char *name)
     const struct pvrec_uplink *u, *next_u;
     const struct pvrec_translation *t, *next_t;
     const struct pvrec_live_path *l, *next_l;
+    const struct pvrec_gateway_path *p, *next_p;
     const struct pvrec_host_private *priv = pvctl_host_private_find(name);
 
     PVREC_PORT_BINDING_FOR_EACH_SAFE (b, next_b, ctx->idl) {
@@ -132,6 +133,11 @@ delete_host_rows(struct ctl_context *ctx, const char *name)
     PVREC_LIVE_PATH_FOR_EACH_SAFE (l, next_l, ctx->idl) {
         if (!strcmp(l->host, name)) {
             pvrec_live_path_delete(l);
+        }
+    }
+    PVREC_GATEWAY_PATH_FOR_EACH_SAFE (p, next_p, ctx->idl) {
+        if (!strcmp(p->host, name)) {
+            pvrec_gateway_path_delete(p);
         }
     }
     if (priv) {

@@ -40,12 +40,14 @@ static const struct permission {
     { "Host", "name",
       { "hostname", "encap_ip", "encap_port", "instance", "version",
         "features" } },
-    { "Host_Private", "host", { "alive_at", "cfg", "ports_in_use" } },
+    { "Host_Private", "host",
+      { "alive_at", "cfg", "ports_in_use", "resuming" } },
     { "Uplink", "host",
       { "name", "gid", "link_layer", "mtu", "state", "priority",
         "options" } },
     { "Translation", "host", { "physical_id" } },
     { "Live_Path", "host", { NULL } },
+    { "Gateway_Path", "host", { NULL } },
 };
 
 static void

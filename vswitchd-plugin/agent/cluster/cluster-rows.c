@@ -48,6 +48,7 @@ cluster_rows_add_columns(struct ovsdb_idl *idl)
         &pvrec_table_native_endpoint, &pvrec_table_uplink,
         &pvrec_table_translation, &pvrec_table_live_path,
         &pvrec_table_port_group, &pvrec_table_uplink_definition,
+        &pvrec_table_gateway_path,
     };
 
     for (size_t i = 0; i < ARRAY_SIZE(tables); i++) {
@@ -59,8 +60,10 @@ cluster_rows_add_columns(struct ovsdb_idl *idl)
     ovsdb_idl_add_column(idl, &pvrec_global_col_cfg);
     ovsdb_idl_set_write_changed_only_all(idl, true);
 
-    /* It changes as programs come and go, and no decision depends on it. */
+    /* These change as programs come and go, and no decision depends on them.
+     */
     ovsdb_idl_omit_alert(idl, &pvrec_host_private_col_ports_in_use);
+    ovsdb_idl_omit_alert(idl, &pvrec_host_private_col_resuming);
 }
 
 /* The names of the switches that this host has ports or uplinks on. */
@@ -714,6 +717,7 @@ cluster_rows_delete(struct ovsdb_idl *idl, const char *host)
     const struct pvrec_port_binding *binding;
     const struct pvrec_host_private *alive;
     const struct pvrec_translation *translation;
+    const struct pvrec_gateway_path *path;
     const struct pvrec_live_path *live;
     const struct pvrec_uplink *uplink;
     const struct pvrec_port_gid *gid;
@@ -737,6 +741,11 @@ cluster_rows_delete(struct ovsdb_idl *idl, const char *host)
     PVREC_LIVE_PATH_FOR_EACH_SAFE (live, idl) {
         if (!strcmp(live->host, host)) {
             pvrec_live_path_delete(live);
+        }
+    }
+    PVREC_GATEWAY_PATH_FOR_EACH_SAFE (path, idl) {
+        if (!strcmp(path->host, host)) {
+            pvrec_gateway_path_delete(path);
         }
     }
     PVREC_UPLINK_FOR_EACH_SAFE (uplink, idl) {

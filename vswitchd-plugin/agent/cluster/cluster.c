@@ -532,6 +532,7 @@ cluster_run(const struct host_config *hc)
         witness_read(idl, own_name);
         reported_hosts_read(idl);
         remote_ports_update(idl, own_name, instance);
+        cluster_source->read(idl);
         dead_hosts_watch();
         if (hc->has_remote) {
             last_view_changed();

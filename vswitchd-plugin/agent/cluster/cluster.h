@@ -37,6 +37,7 @@ struct cluster_source {
     bool (*run)(void);
     void (*wait)(void);
     void (*sync)(struct ovsdb_idl *, struct ovsdb_idl_txn *, const char *host);
+    void (*read)(const struct ovsdb_idl *);     /* After each change. */
 };
 
 /* Set once, by observers_init(). */

@@ -60,8 +60,8 @@ get_amount(const struct json *json, const char *name)
 
 /* Gateways. */
 
-/* The file's version is that of the gateway's messages.  Release 0.7.0 thus
- * adopts no gateway that it does not understand. */
+/* The file's version is that of the gateway's messages.  An earlier agent
+ * thus adopts no gateway that it does not understand. */
 void
 gateway_files_save(const struct gateway *g)
 {

@@ -15,37 +15,78 @@
 
 static const char *const state_names[] = {
     [GATEWAY_PATH_ADMIN] = "admin", [GATEWAY_PATH_PARTIAL] = "partial",
-    [GATEWAY_PATH_LIVE] = "live", [GATEWAY_PATH_UNKNOWN] = "unknown",
+    [GATEWAY_PATH_SETTLING] = "settling", [GATEWAY_PATH_LIVE] = "live",
+    [GATEWAY_PATH_UNKNOWN] = "unknown",
 };
 
-/* A queue names its subsystem only in its first command.  So one that is not
- * live yet may belong to each path to that address. */
-static enum gateway_path_state
-judge(const struct gateway_status *status, const struct gateway_path *path)
+const char *
+gateway_path_state_name(enum gateway_path_state state)
 {
-    bool has_admin = false, has_io = false, is_growing = false;
+    return state_names[state];
+}
+
+/* A state of a later release counts as unknown. */
+enum gateway_path_state
+gateway_path_state_from_string(const char *name)
+{
+    for (size_t i = 0; i < ARRAY_SIZE(state_names); i++) {
+        if (!strcmp(name, state_names[i])) {
+            return i;
+        }
+    }
+    return GATEWAY_PATH_UNKNOWN;
+}
+
+/* Fills the rest of 'path', which has its address and its subsystem.
+ *
+ * A queue names its subsystem only in its first command.  So one that is not
+ * live yet may belong to each path to that address.  A guest that has read no
+ * ANA log learns of ANA only by refused commands. */
+static void
+judge(const struct gateway_status *status, int64_t settled_ms,
+      struct gateway_path *path)
+{
+    bool has_admin = false, has_io = false;
+    bool is_growing = false, is_settled = true;
+    uint32_t logged = GATEWAY_ANA_UNTOLD, seen = GATEWAY_ANA_ALL;
 
     for (uint32_t i = 0; i < status->n_links; i++) {
         const struct gateway_link *link = &status->links[i];
         bool is_its = link->subsystem == path->subsystem;
 
-        if (!memcmp(link->route.array, &path->array, sizeof path->array)) {
-            has_admin = has_admin || (is_its && !link->queue);
-            has_io = has_io || (is_its && link->queue);
-            is_growing = is_growing || (link->queue && !link->is_live
-                                        && (is_its || !link->subsystem));
+        if (memcmp(link->route.array, &path->array, sizeof path->array) != 0) {
+            continue;
         }
+        is_growing = is_growing || (link->queue && !link->is_live
+                                    && (is_its || !link->subsystem));
+        if (!is_its) {
+            continue;
+        }
+        if (link->queue) {
+            has_io = true;
+            seen = link->ana ? GATEWAY_ANA_SOME : seen;
+        } else {
+            logged = has_admin && logged != link->ana ? GATEWAY_ANA_SOME
+                                                      : link->ana;
+            has_admin = true;
+        }
+        is_settled = is_settled && link->changed_ms <= settled_ms;
+        path->n_queues++;
+        path->n_bytes += link->n_bytes;
     }
-    return status->version == 1 ? GATEWAY_PATH_UNKNOWN
-           : !has_io ? GATEWAY_PATH_ADMIN
-           : has_admin && !is_growing ? GATEWAY_PATH_LIVE
-           : GATEWAY_PATH_PARTIAL;
+    path->ana = status->version < GATEWAY_MSG_FENCES ? GATEWAY_ANA_UNTOLD
+                : logged ? logged : seen;
+    path->state = status->version == 1 ? GATEWAY_PATH_UNKNOWN
+                  : !has_io ? GATEWAY_PATH_ADMIN
+                  : !has_admin || is_growing ? GATEWAY_PATH_PARTIAL
+                  : is_settled ? GATEWAY_PATH_LIVE : GATEWAY_PATH_SETTLING;
 }
 
 /* Stores the malloc()ed paths of 'status', whose links have the present
- * layout, in '*pathsp'.  Returns their number. */
+ * layout, in '*pathsp'.  Returns their number.  A path is live only if it has
+ * not changed after 'settled_ms'. */
 size_t
-gateway_paths_find(const struct gateway_status *status,
+gateway_paths_find(const struct gateway_status *status, int64_t settled_ms,
                    struct gateway_path **pathsp)
 {
     struct gateway_path *paths = xcalloc(status->n_links + 1, sizeof *paths);
@@ -62,7 +103,7 @@ gateway_paths_find(const struct gateway_status *status,
             j++;
         }
         if (j == n) {
-            path->state = judge(status, path);
+            judge(status, settled_ms, path);
             n++;
         }
     }
@@ -70,23 +111,38 @@ gateway_paths_find(const struct gateway_status *status,
     return n;
 }
 
-/* Appends the word for 'path' to 'ds', after a blank unless 'ds' is empty. */
+bool
+gateway_path_equals(const struct gateway_path *a, const struct gateway_path *b)
+{
+    return IN6_ARE_ADDR_EQUAL(&a->array, &b->array)
+           && a->subsystem == b->subsystem && a->state == b->state
+           && a->ana == b->ana && a->n_queues == b->n_queues
+           && a->n_bytes == b->n_bytes;
+}
+
+/* Appends the word for 'path' to 'ds', after a blank unless 'ds' is empty.
+ * The word says "live" only of a path that can stand in for any other. */
 void
 gateway_path_format(const struct gateway_path *path, struct ds *ds)
 {
+    bool is_limited = path->state == GATEWAY_PATH_SETTLING
+                      || (path->state == GATEWAY_PATH_LIVE
+                          && path->ana > GATEWAY_ANA_ALL);
     char address[INET6_ADDRSTRLEN];
 
     value_format_ip(&path->array, address);
     ds_put_format(ds, "%s%s/%016"PRIx64"/%s", ds->length ? " " : "", address,
-                  path->subsystem, state_names[path->state]);
+                  path->subsystem,
+                  state_names[is_limited ? GATEWAY_PATH_PARTIAL
+                                         : path->state]);
 }
 
-/* A state of a later release counts as unknown. */
 static bool
 parse_word(const char *word, struct gateway_path *path)
 {
     char address[INET6_ADDRSTRLEN], state[16];
 
+    memset(path, 0, sizeof *path);
     if (!ovs_scan(word, "%45[0-9a-f.:]/%16"SCNx64"/%15s", address,
                   &path->subsystem, state)) {
         return false;
@@ -97,10 +153,7 @@ parse_word(const char *word, struct gateway_path *path)
         free(problem);
         return false;
     }
-    path->state = GATEWAY_PATH_UNKNOWN;
-    for (size_t i = 0; i < ARRAY_SIZE(state_names); i++) {
-        path->state = strcmp(state, state_names[i]) ? path->state : i;
-    }
+    path->state = gateway_path_state_from_string(state);
     return true;
 }
 

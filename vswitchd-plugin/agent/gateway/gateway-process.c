@@ -120,8 +120,17 @@ handle_status(struct gateway_process *p, const struct gateway_status *status)
 static void
 send_config(struct gateway_process *p)
 {
-    bool waits = send(p->socket.fd, p->config, gateway_config_size(p->config),
-                      MSG_NOSIGNAL) < 0 && errno == EAGAIN;
+    struct gateway_config *c = p->config;
+    struct iovec parts[] = {
+        { c, c->version < GATEWAY_MSG_FENCES
+             ? offsetof(struct gateway_config, room)
+             : offsetof(struct gateway_config, routes) },
+        { c->routes, c->n_routes * sizeof *c->routes },
+    };
+    const struct msghdr msg = { .msg_iov = parts,
+                                .msg_iovlen = ARRAY_SIZE(parts) };
+    bool waits = sendmsg(p->socket.fd, &msg, MSG_NOSIGNAL) < 0
+                 && errno == EAGAIN;
 
     events_modify(&p->socket, waits ? EPOLLIN | EPOLLOUT : EPOLLIN);
 }

@@ -17,7 +17,7 @@ struct search {
     struct gateway_config *config;
     struct path_port vm;        /* As if it were on this host. */
     const char *uplink;         /* The only one that counts, or NULL. */
-    struct sset ended;          /* Addresses that get no route. */
+    struct sset ended;          /* Addresses whose links are to end. */
 };
 
 static uint8_t
@@ -54,7 +54,9 @@ add_routes(void *search_, const uint8_t array[16])
     struct path_decision d;
 
     path_decide(view, &search->vm, array, PORT_QP_RC, &d);
-    if (!d.by_gateway || is_ended(search, array)) {
+
+    bool is_ending = is_ended(search, array);
+    if (!d.by_gateway || (is_ending && config->version < GATEWAY_MSG_FENCES)) {
         return;
     }
     array_sources_find(view, &search->vm, array, &sources);
@@ -68,6 +70,7 @@ add_routes(void *search_, const uint8_t array[16])
             memcpy(route->array, array, sizeof route->array);
             memcpy(route->source, s->gid->raw, sizeof route->source);
             route->traffic_class = get_traffic_class(s->uplink);
+            route->is_ending = is_ending;
         }
     }
 }

@@ -6,6 +6,7 @@
 #include "agent/gateway/gateways.h"
 
 #include <limits.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -19,6 +20,7 @@
 #include "agent/path/array-sources.h"
 #include "agent/port/registry.h"
 #include "agent/port/session.h"
+#include "base/clock.h"
 #include "common/gateway-keys.h"
 #include "hash.h"
 #include "openvswitch/dynamic-string.h"
@@ -32,6 +34,15 @@
  * no new request, it waits only for its last messages to get to the VM. */
 #define IDLE_MS 60000
 #define DESERTED_MS 3000
+
+/* dm-multipath uses a path again after multipathd's next check.  That comes
+ * within 5 s by default, and within 10 s by some arrays' settings. */
+#define SETTLE_MS 12000
+
+/* A guest can change its paths at will.  The database follows so many changes
+ * at once, and then one in LOOK_MS. */
+#define MAX_CHANGES 100
+#define LOOK_MS 250
 
 static const char *const retirement_names[] = {
     [RETIRE_SAFELY] = "safely", [RETIRE_FORCED] = "forced",
@@ -128,6 +139,20 @@ gateways_find_link(const struct port *port, uint32_t qpn)
     return NULL;
 }
 
+/* As gateway_paths_find().  Tests give a shorter time in PVRDMA_SETTLE_MS. */
+size_t
+gateways_find_paths(const struct gateway *g, struct gateway_path **pathsp)
+{
+    const char *text = getenv("PVRDMA_SETTLE_MS");
+    unsigned int settle_ms = 0;
+
+    if (!text || !str_to_uint(text, 10, &settle_ms)) {
+        settle_ms = SETTLE_MS;
+    }
+    return gateway_paths_find(g->process.status, clock_now_ms() - settle_ms,
+                              pathsp);
+}
+
 /* The gateway's port. */
 
 /* Makes the port of 'g', or gives it the present settings.  A limit holds for
@@ -207,12 +232,40 @@ gateways_publish(struct port *port, struct smap *keys)
     smap_destroy(keys);
 }
 
-/* The paths are published only while the VM is elsewhere.  They can only
- * become fewer then, so no guest keeps the database busy. */
+/* Brings the 'paths' of 'g' up to date. */
+static void
+follow_paths(struct gateway *g)
+{
+    const struct gateway_process *p = &g->process;
+    struct gateway_path *paths = NULL;
+    size_t n = remote_port_lookup(g->bridge, g->vm)
+               && (p->socket.fd < 0 || p->has_reported)
+               ? gateways_find_paths(g, &paths) : 0;
+    bool is_new = !paths != !g->paths || n != g->n_paths;
+    bool looks_again = false;
+
+    for (size_t i = 0; i < n; i++) {
+        is_new = is_new || !gateway_path_equals(&paths[i], &g->paths[i]);
+        looks_again = looks_again || paths[i].state == GATEWAY_PATH_SETTLING;
+    }
+    if (is_new && token_bucket_withdraw(&g->changes, LOOK_MS)) {
+        free(g->paths);
+        g->paths = paths;
+        g->n_paths = n;
+        cluster_ports_changed();
+        poll_immediate_wake();
+    } else {
+        free(paths);
+        looks_again = looks_again || is_new;
+    }
+    if (looks_again) {
+        due = MIN(due, time_msec() + LOOK_MS);
+    }
+}
+
 static void
 publish(struct gateway *g)
 {
-    const struct gateway_process *p = &g->process;
     struct smap keys = SMAP_INITIALIZER(&keys);
 
     if (g->uplink) {
@@ -221,18 +274,15 @@ publish(struct gateway *g)
     if (g->retirement) {
         smap_add(&keys, GATEWAY_KEY_RETIRES, retirement_names[g->retirement]);
     }
-    if (remote_port_lookup(g->bridge, g->vm)
-        && (p->socket.fd < 0 || p->has_reported)) {
+    follow_paths(g);
+    if (g->paths) {
         struct ds text = DS_EMPTY_INITIALIZER;
-        struct gateway_path *paths = NULL;
-        size_t n = gateway_paths_find(p->status, &paths);
 
-        for (size_t i = 0; i < n; i++) {
-            gateway_path_format(&paths[i], &text);
+        for (size_t i = 0; i < g->n_paths; i++) {
+            gateway_path_format(&g->paths[i], &text);
         }
         smap_add(&keys, GATEWAY_KEY_PATHS, ds_cstr(&text));
         ds_destroy(&text);
-        free(paths);
     }
     gateways_publish(g->port, &keys);
 }
@@ -285,28 +335,56 @@ gateways_retire(const struct port *only, enum retirement retirement)
 
 /* The process. */
 
-/* The VM's own sessions and its gateways share max-pinned.  Returns what 'g'
- * may have. */
 static uint64_t
-share_pins(const struct gateway *g)
+subtract_sessions(const struct port *vm, uint64_t bytes)
 {
-    uint64_t left = g->settings.max_pinned, lent = 0, n_others = 0;
+    const struct session *s = NULL;
+
+    LIST_FOR_EACH (s, node, &vm->sessions) {
+        bytes -= MIN(bytes, pins_get_bytes(s));
+    }
+    return bytes;
+}
+
+/* Returns what the sessions of 'vm' leave of its max-pinned. */
+uint64_t
+gateways_get_limit(const struct port *vm)
+{
+    return subtract_sessions(vm, vm->options.max_pinned);
+}
+
+static uint64_t
+get_need(const struct gateway *g)
+{
+    const struct gateway_status *status = g->process.status;
+
+    return status->version < GATEWAY_MSG_FENCES ? status->pinned
+                                                : gateway_status_need(status);
+}
+
+/* The VM's own sessions and its gateways share max-pinned.  Each gateway gets
+ * what its links need, and an equal part of the rest. */
+static void
+share_pins(const struct gateway *g, struct gateway_config *config)
+{
+    uint64_t limit = g->settings.max_pinned, need = get_need(g);
+    uint64_t lent = 0, others_need = 0, n_others = 0;
     struct port *vm = gateways_find_vm(g);
     const struct gateway *other = NULL;
-    const struct session *s = NULL;
 
     SIBLING_FOR_EACH (other, g) {
         lent += other->process.status->pinned;
+        others_need += other != g ? get_need(other) : 0;
         n_others += other != g;
     }
     if (vm) {
         vm->pins.lent = lent;
-        pins_set_limit(&vm->pins, left);
-        LIST_FOR_EACH (s, node, &vm->sessions) {
-            left -= MIN(left, pins_get_bytes(s));
-        }
+        pins_set_limit(&vm->pins, limit);
+        limit = subtract_sessions(vm, limit);
     }
-    return left / (n_others + 1);
+    config->room = limit - MIN(limit, others_need);
+    config->max_pinned = need > config->room ? config->room
+                         : need + (config->room - need) / (n_others + 1);
 }
 
 static bool
@@ -338,7 +416,7 @@ configure(struct gateway *g)
     const struct port *local = registry_lookup(g->vm);
 
     config.version = g->version;
-    config.max_pinned = share_pins(g);
+    share_pins(g, &config);
     if ((!g->process.pid && is_database_unread()) || awaits_arrays(g)
         || !(local || remote)) {
         return;
@@ -365,6 +443,8 @@ start_if_asked(struct gateway *g)
     } else {
         g->is_asked = false;
         g->start_after = time_msec() + RESTART_MS;
+        g->version = GATEWAY_MSG_VERSION;
+        gateway_files_save(g);
         gateway_process_start(&g->process, g->vm);
     }
 }
@@ -384,6 +464,7 @@ create(const struct gateway *model)
         .settings = model->settings, .replacement = model->replacement,
         .retirement = model->replacement, .idle_since = time_msec(),
     };
+    token_bucket_init(&g->changes, 1, MAX_CHANGES * LOOK_MS);
     gateway_process_init(&g->process, g->name, run_soon);
     hmap_insert(&gateways, &g->node, hash_string(g->vm, 0));
     return g;
@@ -460,6 +541,7 @@ destroy(struct gateway *g, bool ends)
     free(g->vm);
     free(g->bridge);
     free(g->uplink);
+    free(g->paths);
     free(g);
 }
 

@@ -25,6 +25,7 @@
 #include "agent/gateway/gateway-process.h"
 #include "agent/gateway/handover-plan.h"
 #include "openvswitch/hmap.h"
+#include "openvswitch/token-bucket.h"
 
 struct port;
 struct smap;
@@ -48,14 +49,20 @@ struct gateway {
     uint16_t vlan;
     char *uplink;               /* NULL if release 0.7.0 has started it: it
                                  * uses all, and gets no new request. */
-    uint32_t version;           /* Of its messages. */
 
+    uint32_t version;           /* Of its process's messages. */
     struct gateway_settings settings;
     enum retirement replacement;        /* By pvrdma/replace-gateways. */
     enum retirement retirement;         /* That, or by the host's drain. */
 
     struct port *port;          /* NULL until gateways_run(). */
     struct gateway_process process;
+
+    /* What other hosts are told while the VM is elsewhere. */
+    struct gateway_path *paths; /* NULL: nothing. */
+    size_t n_paths;
+    struct token_bucket changes;        /* Of those. */
+
     bool is_asked;              /* A request waits for a process. */
     bool awaits_arrays;         /* A new database has yet to list them. */
     bool listened;              /* At the last gateways_run(). */
@@ -83,6 +90,8 @@ const struct gateway_link *gateways_find_link(const struct port *,
                                               uint32_t qpn);
 
 /* For handover.c. */
+size_t gateways_find_paths(const struct gateway *, struct gateway_path **);
+uint64_t gateways_get_limit(const struct port *vm);
 uint64_t gateways_get_seqno(void);
 bool gateways_are_known(void);
 size_t gateways_retire(const struct port *only, enum retirement);

@@ -9,11 +9,13 @@
 #include <string.h>
 
 #include "util.h"
+#include "wire/gateway-msg.h"
 
 struct plan {
     struct handover_step *step;
     const struct handover_path *paths;
     size_t n;
+    uint64_t max_pinned;        /* For the gateways of the VM's host. */
     bool *ends;                 /* For each of 'paths': is it in the step? */
 };
 
@@ -35,30 +37,102 @@ mark(struct plan *plan, const struct handover_path *one, bool ends)
     }
 }
 
+/* Does 'other' reach each namespace that the guest uses by 'p'? */
 static bool
-is_live(const struct handover_path *p)
+covers(const struct gateway_path *other, const struct gateway_path *p)
 {
-    return p->path.state == GATEWAY_PATH_LIVE && p->is_reached;
+    return other->ana == GATEWAY_ANA_ALL
+           || (other->ana > GATEWAY_ANA_SOME && other->ana == p->ana)
+           || p->ana == GATEWAY_ANA_NONE || p->state == GATEWAY_PATH_ADMIN;
 }
 
-/* Would the subsystem of 'p' have I/O queues, but no live path? */
-static bool
-is_last(const struct plan *plan, const struct handover_path *p)
+/* Returns why the subsystem of 'p' needs that path, or HANDOVER_ENDING. */
+static enum handover_verdict
+find_need(const struct plan *plan, const struct handover_path *p)
 {
-    bool has_io = false;
+    bool has_io = false, has_live = false;
+    bool has_settling = false, has_untold = false;
 
     for (size_t i = 0; i < plan->n; i++) {
         const struct handover_path *other = &plan->paths[i];
+        enum gateway_path_state state = other->path.state;
 
         if (other->path.subsystem != p->path.subsystem) {
             continue;
         }
-        if (is_live(other) && !plan->ends[i]) {
-            return false;
+        has_io = has_io || state != GATEWAY_PATH_ADMIN;
+        if (plan->ends[i] || !other->is_reached
+            || (state != GATEWAY_PATH_LIVE
+                && state != GATEWAY_PATH_SETTLING)) {
+            continue;
         }
-        has_io = has_io || other->path.state != GATEWAY_PATH_ADMIN;
+        if (!covers(&other->path, &p->path)) {
+            has_live = true;
+            has_untold = has_untold || !other->path.ana || !p->path.ana;
+        } else if (state == GATEWAY_PATH_LIVE) {
+            return HANDOVER_ENDING;
+        } else {
+            has_settling = true;
+        }
     }
-    return has_io;
+    return !has_io ? HANDOVER_ENDING
+           : has_settling ? HANDOVER_SETTLING
+           : has_untold ? HANDOVER_UNKNOWN_PATH
+           : has_live ? HANDOVER_LAST_ACCESSIBLE : HANDOVER_LAST_PATH;
+}
+
+/* Is the path 'i' on the VM's host when the marked ones have returned? */
+static bool
+will_be_local(const struct plan *plan, size_t i)
+{
+    return plan->paths[i].is_local || plan->ends[i];
+}
+
+/* Would the marked paths fit into max-pinned, and those by the uplink of 'p'
+ * into one gateway? */
+static bool
+has_room(const struct plan *plan, const struct handover_path *p)
+{
+    uint64_t n_bytes = 0, n_queues = 0;
+
+    for (size_t i = 0; i < plan->n; i++) {
+        const struct handover_path *one = &plan->paths[i];
+        bool has_pool = false;
+
+        if (!will_be_local(plan, i)) {
+            continue;
+        }
+        for (size_t j = 0; j < i && !has_pool; j++) {
+            has_pool = will_be_local(plan, j)
+                       && IN6_ARE_ADDR_EQUAL(&plan->paths[j].path.array,
+                                             &one->path.array);
+        }
+        n_bytes += one->path.n_bytes + (has_pool ? 0 : GATEWAY_POOL_BYTES);
+        if ((plan->ends[i] || !one->retirement)
+            && nullable_string_is_equal(one->uplink, p->uplink)) {
+            n_queues += one->path.n_queues;
+        }
+    }
+    return n_bytes <= plan->max_pinned && n_queues <= GATEWAY_MAX_LINKS;
+}
+
+/* Returns why the marked path 'p' must not end, or HANDOVER_ENDING.  Time
+ * alone removes HANDOVER_SETTLING, so that comes last. */
+static enum handover_verdict
+judge(const struct plan *plan, const struct handover_path *p)
+{
+    if (!p->is_reached) {
+        return HANDOVER_UNREACHED;
+    }
+    if (p->path.state == GATEWAY_PATH_UNKNOWN) {
+        return HANDOVER_UNKNOWN_PATH;
+    }
+
+    enum handover_verdict need = find_need(plan, p);
+    return (need != HANDOVER_ENDING && need != HANDOVER_SETTLING)
+           || p->path.state == GATEWAY_PATH_ADMIN ? need
+           : p->way != HANDOVER_ROUTED ? HANDOVER_NO_WAY_BACK
+           : !has_room(plan, p) ? HANDOVER_NO_ROOM : need;
 }
 
 /* Returns why the marked paths must not end, or HANDOVER_ENDING.  Stores the
@@ -68,14 +142,8 @@ find_obstacle(const struct plan *plan, struct in6_addr *arrayp)
 {
     for (size_t i = 0; i < plan->n; i++) {
         const struct handover_path *p = &plan->paths[i];
-        enum handover_verdict verdict
-            = !plan->ends[i] ? HANDOVER_ENDING
-              : !p->is_reached ? HANDOVER_UNREACHED
-              : p->path.state == GATEWAY_PATH_UNKNOWN ? HANDOVER_UNKNOWN_PATH
-              : is_last(plan, p) ? HANDOVER_LAST_PATH
-              : p->way != HANDOVER_ROUTED
-                && p->path.state != GATEWAY_PATH_ADMIN ? HANDOVER_NO_WAY_BACK
-              : HANDOVER_ENDING;
+        enum handover_verdict verdict = plan->ends[i] ? judge(plan, p)
+                                                      : HANDOVER_ENDING;
 
         if (verdict != HANDOVER_ENDING) {
             *arrayp = p->path.array;
@@ -85,25 +153,36 @@ find_obstacle(const struct plan *plan, struct in6_addr *arrayp)
     return HANDOVER_ENDING;
 }
 
-/* Is the path 'old' of the step live again, or is there none to wait for? */
-static bool
-has_returned(const struct plan *plan, const struct handover_path *old)
+/* Returns HANDOVER_DONE if the path 'old' of the step is live again, or if
+ * there is none to wait for.  Its new gateway may retire too. */
+static enum handover_verdict
+await_return(const struct plan *plan, const struct handover_path *old)
 {
+    enum handover_verdict verdict = HANDOVER_AWAITING;
+
+    /* Queues that had named no subsystem return under another number. */
+    if (old->path.state == GATEWAY_PATH_ADMIN
+        || (old->path.state == GATEWAY_PATH_PARTIAL && !old->path.subsystem)
+        || old->way == HANDOVER_NO_GATEWAY) {
+        return HANDOVER_DONE;
+    }
     for (size_t i = 0; i < plan->n; i++) {
         const struct handover_path *p = &plan->paths[i];
 
-        if (!p->retirement && is_live(p)
-            && IN6_ARE_ADDR_EQUAL(&p->path.array, &old->path.array)
-            && (p->path.subsystem == old->path.subsystem
-                || old->path.state == GATEWAY_PATH_UNKNOWN)) {
-            return true;
+        if (!IN6_ARE_ADDR_EQUAL(&p->path.array, &old->path.array)
+            || (p->path.subsystem != old->path.subsystem
+                && old->path.state != GATEWAY_PATH_UNKNOWN)) {
+            continue;
+        }
+        if (!p->is_reached) {
+            verdict = HANDOVER_UNREACHED;
+        } else if (p->path.state == GATEWAY_PATH_LIVE) {
+            return HANDOVER_DONE;
+        } else if (p->path.state == GATEWAY_PATH_SETTLING) {
+            verdict = HANDOVER_SETTLING;
         }
     }
-
-    /* Queues that had named no subsystem return under another number. */
-    return old->path.state == GATEWAY_PATH_ADMIN
-           || (old->path.state == GATEWAY_PATH_PARTIAL && !old->path.subsystem)
-           || old->way == HANDOVER_NO_GATEWAY;
+    return verdict;
 }
 
 /* Returns HANDOVER_DONE if the step is over.  The order for a step may be on
@@ -134,15 +213,18 @@ follow_step(struct plan *plan, enum retirement retirement,
 
     /* An operator who asks for more has given the missing paths up. */
     for (size_t j = 0; j < step->n && retirement <= step->retirement; j++) {
-        if (!has_returned(plan, &step->paths[j])) {
+        enum handover_verdict verdict = await_return(plan, &step->paths[j]);
+
+        if (verdict != HANDOVER_DONE) {
             *arrayp = step->paths[j].path.array;
-            return HANDOVER_AWAITING;
+            return verdict;
         }
     }
     return HANDOVER_DONE;
 }
 
-/* Marks the next step.  Returns HANDOVER_ENDING, or the first obstacle. */
+/* Marks the next step.  Returns HANDOVER_ENDING, or the first obstacle.  No
+ * step is forced while a safe one needs only time. */
 static enum handover_verdict
 choose_step(struct plan *plan, struct in6_addr *arrayp)
 {
@@ -165,7 +247,7 @@ choose_step(struct plan *plan, struct in6_addr *arrayp)
             continue;
         }
         mark(plan, p, false);
-        if (!first_obstacle) {
+        if (!first_obstacle || verdict == HANDOVER_SETTLING) {
             first_obstacle = verdict;
             *arrayp = array;
         }
@@ -173,7 +255,7 @@ choose_step(struct plan *plan, struct in6_addr *arrayp)
             forced = p;
         }
     }
-    chosen = chosen ? chosen : forced;
+    chosen = chosen || first_obstacle == HANDOVER_SETTLING ? chosen : forced;
     if (!chosen) {
         return first_obstacle;
     }
@@ -198,13 +280,15 @@ take_step(const struct plan *plan, enum retirement retirement)
     }
 }
 
-/* Advances 'step' for a VM that has the 'n' 'paths' now.  Unless the verdict
- * is HANDOVER_DONE, stores an address that it is about in '*arrayp'. */
+/* Advances 'step' for a VM that has the 'n' 'paths' now, and whose gateways
+ * may pin 'max_pinned' bytes on its host.  Unless the verdict is
+ * HANDOVER_DONE, stores an address that it is about in '*arrayp'. */
 enum handover_verdict
 handover_plan(struct handover_step *step, const struct handover_path paths[],
-              size_t n, struct in6_addr *arrayp)
+              size_t n, uint64_t max_pinned, struct in6_addr *arrayp)
 {
-    struct plan plan = { step, paths, n, xcalloc(n + 1, sizeof(bool)) };
+    struct plan plan = { step, paths, n, max_pinned,
+                         xcalloc(n + 1, sizeof(bool)) };
     enum retirement retirement = RETIRE_NO;
 
     for (size_t i = 0; i < n; i++) {

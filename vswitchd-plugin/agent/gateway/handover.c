@@ -13,6 +13,7 @@
 #include "agent/cluster/cluster.h"
 #include "agent/cluster/remote-ports.h"
 #include "agent/gateway/gateway-files.h"
+#include "agent/gateway/gateway-rows.h"
 #include "agent/gateway/gateways.h"
 #include "agent/path/array-sources.h"
 #include "agent/peer/peers.h"
@@ -65,21 +66,23 @@ begin(const struct port *vm)
     }
 }
 
-static enum handover_way
-find_way(const struct port *vm, const struct in6_addr *array)
+/* Sets the 'way' and the 'uplink' of 'p'. */
+static void
+find_way(const struct port *vm, struct handover_path *p)
 {
+    const uint8_t *array = p->path.array.s6_addr;
     struct array_sources sources;
     struct path_decision d;
 
-    path_decide(registry_get_view(), &vm->path, array->s6_addr, PORT_QP_RC,
-                &d);
-    if (!d.by_gateway) {
-        return HANDOVER_NO_GATEWAY;
+    path_decide(registry_get_view(), &vm->path, array, PORT_QP_RC, &d);
+    p->way = HANDOVER_NO_GATEWAY;
+    p->uplink = NULL;
+    if (d.by_gateway) {
+        array_sources_find(registry_get_view(), &vm->path, array, &sources);
+        p->way = array_source_has_route(sources.all) ? HANDOVER_ROUTED
+                                                     : HANDOVER_NO_ROUTE;
+        p->uplink = sources.all[0].uplink->name;
     }
-    array_sources_find(registry_get_view(), &vm->path, array->s6_addr,
-                       &sources);
-    return array_source_has_route(&sources.all[0]) ? HANDOVER_ROUTED
-                                                   : HANDOVER_NO_ROUTE;
 }
 
 /* Adds the 'n' 'paths' of 'gateway' to the handover of 'vm'.  Frees them. */
@@ -94,7 +97,7 @@ add_paths(const struct port *vm, struct handover_path gateway,
     h->paths = xrealloc(h->paths, (h->n_paths + n + 1) * sizeof *h->paths);
     for (size_t i = 0; i < n; i++) {
         gateway.path = paths[i];
-        gateway.way = find_way(vm, &paths[i].array);
+        find_way(vm, &gateway);
         h->paths[h->n_paths++] = gateway;
     }
     free(paths);
@@ -115,9 +118,9 @@ static void
 add_local(const struct port *vm, const struct gateway *g)
 {
     struct handover_path one = { .retirement = g->retirement,
-                                 .is_reached = true };
+                                 .is_reached = true, .is_local = true };
     struct gateway_path *paths = NULL;
-    size_t n = gateway_paths_find(g->process.status, &paths);
+    size_t n = gateways_find_paths(g, &paths);
 
     ovs_strlcpy(one.gateway, g->name, sizeof one.gateway);
     add_paths(vm, one, paths, n);
@@ -133,8 +136,7 @@ add_remote(const struct port *vm, const struct remote_port *p)
                       && peers_is_up(p->path.host->name),
     };
     struct gateway_path *paths = NULL;
-    size_t n = gateway_paths_parse(
-        smap_get_def(&p->gateway_keys, GATEWAY_KEY_PATHS, ""), &paths);
+    size_t n = gateway_rows_find(p, &paths);
 
     ovs_strlcpy(one.gateway, p->name, sizeof one.gateway);
     add_paths(vm, one, paths, n);
@@ -178,20 +180,34 @@ describe(enum handover_verdict verdict, const struct in6_addr *array)
     value_format_ip(array, text);
     switch (verdict) {
     case HANDOVER_ENDING:
-        return xasprintf("the path to %s is being ended", text);
+        return xasprintf("the path to %s ends when the array has answered "
+                         "its open writes", text);
     case HANDOVER_AWAITING:
         return xasprintf("the guest has yet to reconnect to %s; no further "
                          "path ends before that, unless the command is "
                          "repeated with --end-traffic", text);
+    case HANDOVER_SETTLING:
+        return xstrdup("a path has changed in the last seconds, and the "
+                       "guest's multipathd needs time to use it");
+    case HANDOVER_LAST_ACCESSIBLE:
+        return xasprintf("ANA makes namespaces accessible by %s that no other "
+                         "one path has; let the array fail over, or repeat "
+                         "the command with --end-traffic", text);
+    case HANDOVER_NO_ROOM:
+        return xasprintf("the path to %s would not fit into max-pinned on the "
+                         "VM's host, or into its gateway's %d queues; raise "
+                         "max-pinned, or connect with fewer queues", text,
+                         GATEWAY_MAX_LINKS);
     case HANDOVER_LAST_PATH:
         return xasprintf("%s is the last live path of a subsystem; give the "
                          "guest another path, or repeat the command with "
                          "--end-traffic", text);
     case HANDOVER_UNKNOWN_PATH:
-        return xasprintf("%s may be a last path, since its gateway is of "
-                         "release 0.7.0, or the VM has over %d paths; repeat "
-                         "the command with --end-traffic to end one address "
-                         "after the other", text, MAX_PATHS);
+        return xasprintf("%s may be a last usable path, since a gateway or "
+                         "the database is of release 0.8.0 or earlier, or the "
+                         "VM has over %d paths; repeat the command with "
+                         "--end-traffic to end one address after the other",
+                         text, MAX_PATHS);
     case HANDOVER_NO_WAY_BACK:
         return xasprintf("the VM's host has no route to %s by an uplink; see "
                          "pvrdma/trace there, or repeat the command with "
@@ -252,7 +268,8 @@ advance(struct handover *h, struct port *vm)
         h->paths[i].path.state = GATEWAY_PATH_UNKNOWN;
     }
     if (vm && vm->path.up) {
-        verdict = handover_plan(&h->step, h->paths, h->n_paths, &array);
+        verdict = handover_plan(&h->step, h->paths, h->n_paths,
+                                gateways_get_limit(vm), &array);
     }
     if (verdict == HANDOVER_ENDING) {
         put_order(&h->step, &keys);

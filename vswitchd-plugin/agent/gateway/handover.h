@@ -11,7 +11,7 @@
  * count on the other's path.  A gateway's host publishes whether the gateway
  * retires, and its paths while the VM is elsewhere.  The VM's host publishes
  * the addresses that are to end, and a sentence for operators.  All of that is
- * in Port_Binding:options (common/gateway-keys.h).
+ * in Port_Binding:options (common/gateway-keys.h) and in Gateway_Path.
  *
  * Place: agent/cm/cm.c runs it after gateways_run().  handover-plan.h has the
  * rule.
