@@ -13,7 +13,9 @@
 #include "ctl/base/pvctl-options.h"
 #include "ctl/base/warnings.h"
 #include "ctl/db/hostnames.h"
+#include "ctl/db/liveness.h"
 #include "ctl/db/pvctl.h"
+#include "sset.h"
 #include "svec.h"
 #include "util.h"
 
@@ -25,6 +27,13 @@ pre_drain(struct ctl_context *ctx)
               &pvrec_table_port_gid);
 }
 
+static void
+pre_ok_to_stop(struct ctl_context *ctx)
+{
+    pre_drain(ctx);
+    liveness_doubt(ctx->argv[1]);
+}
+
 /* Returns the binding of the host that has the port 'name', or NULL. */
 static const struct pvrec_port_binding *
 find_holder(const char *switch_, const char *name)
@@ -34,15 +43,24 @@ find_holder(const char *switch_, const char *name)
     return port ? pvctl_port_holder(port) : NULL;
 }
 
+/* If 'b' is a gateway that may carry paths, returns the name of its VM's port.
+ * A gateway tells its paths only while that VM is on another host. */
+static const char *
+find_served(const struct pvrec_port_binding *b)
+{
+    const char *paths = smap_get(&b->options, GATEWAY_KEY_PATHS);
+
+    return !paths || paths[0] ? smap_get(&b->options, GATEWAY_KEY_FOR) : NULL;
+}
+
 /* If 'b' is a gateway that may carry paths of a VM on another host, returns
  * the binding of that VM. */
 static const struct pvrec_port_binding *
 find_moved_vm(const struct pvrec_port_binding *b)
 {
-    const char *name = smap_get(&b->options, GATEWAY_KEY_FOR);
-    const char *paths = smap_get(&b->options, GATEWAY_KEY_PATHS);
+    const char *name = find_served(b);
     const struct pvrec_port_binding *vm
-        = name && (!paths || paths[0]) ? find_holder(b->switch_, name) : NULL;
+        = name ? find_holder(b->switch_, name) : NULL;
 
     return vm && strcmp(vm->host, b->host) != 0 ? vm : NULL;
 }
@@ -119,6 +137,10 @@ describe_paths(const struct pvrec_host *host,
     char *why = old ? xasprintf("the agent of host %s is too old to hand them "
                                 "over; upgrade it", old)
                 : !host->drain ? xstrdup("\"host-drain\" hands them over")
+                : !vm->up ? xasprintf("their handover waits for the port, "
+                                      "which is down: %s", vm->reason)
+                : !smap_get(&gateway->options, GATEWAY_KEY_PATHS)
+                ? xstrdup("their gateway has yet to report them")
                 : xstrdup(smap_get_def(&vm->options, GATEWAY_KEY_HANDOVER,
                                        "their handover is about to begin"));
     char *text = xasprintf("port %s still has NVMe paths through it: %s",
@@ -128,12 +150,13 @@ describe_paths(const struct pvrec_host *host,
     return text;
 }
 
+/* Has a VM or a program the port of 'b' open on that host? */
 static bool
-is_in_use(const struct pvrec_port_binding *b)
+is_open(const struct pvrec_port_binding *b)
 {
     const struct pvrec_host_private *report = pvctl_host_private_find(b->host);
 
-    for (size_t i = 0; b->up && report && i < report->n_ports_in_use; i++) {
+    for (size_t i = 0; report && i < report->n_ports_in_use; i++) {
         if (!strcmp(report->ports_in_use[i], b->port)) {
             return !smap_get(&b->options, GATEWAY_KEY_FOR);
         }
@@ -141,34 +164,77 @@ is_in_use(const struct pvrec_port_binding *b)
     return false;
 }
 
+/* Returns why the binding 'b' of 'host' needs that host, or NULL.  'moving' has
+ * the ports whose VMs are between two hosts. */
+static char *
+find_obstacle(const struct pvrec_host *host,
+              const struct pvrec_port_binding *b, const struct sset *moving)
+{
+    const struct pvrec_port_binding *vm = find_moved_vm(b);
+    const char *served = find_served(b);
+
+    if (is_open(b) && sset_contains(moving, b->port)) {
+        return xasprintf("the VM of port %s is saved or migrating, and may go "
+                         "on here; wait for the end of that", b->port);
+    }
+    if (is_open(b) && b->up) {
+        return xasprintf("port %s is in use; migrate or stop its VM or "
+                         "programs", b->port);
+    }
+    if (vm) {
+        return describe_paths(host, b, vm);
+    }
+
+    /* Another line names a VM that is on this host. */
+    vm = served ? find_holder(b->switch_, served) : NULL;
+    if (served && !vm) {
+        return xasprintf("port %s may have NVMe paths through it, and its own "
+                         "host does not answer; see \"host-list\"", served);
+    }
+    return vm && !(is_open(vm) && (vm->up || sset_contains(moving, served)))
+           ? xasprintf("port %s may have NVMe paths through it; a gateway "
+                       "ends a minute after its last one", served)
+           : NULL;
+}
+
 static void
 find_obstacles(const struct ctl_context *ctx, const struct pvrec_host *host,
                struct svec *obstacles)
 {
+    const struct pvrec_host_private *report
+        = pvctl_host_private_find(host->name);
+    struct sset moving = SSET_INITIALIZER(&moving);
     const struct pvrec_port_binding *b = NULL;
 
-    if (!pvctl_host_alive(host->name)) {
-        svec_add(obstacles, "its agent does not answer, so its ports may be "
-                 "in use; start the agent");
+    if (!report || !liveness_is_current(host->name)) {
+        svec_add(obstacles, "its agent does not answer or does not reach the "
+                 "database, so its ports may be in use; start the agent, or "
+                 "run \"pvrdma-ctl doctor\" there");
         return;
     }
     if (!smap_get(&host->features, "ports-in-use")) {
         svec_add(obstacles, "its agent is too old to tell which ports are in "
                  "use; upgrade it");
     }
+    if (report->resuming) {
+        svec_add(obstacles, "its agent has just restarted, and VMs or "
+                 "programs may have yet to attach again; wait ten seconds");
+    }
     PVREC_PORT_BINDING_FOR_EACH (b, ctx->idl) {
-        if (strcmp(b->host, host->name) != 0) {
-            continue;
-        }
-        if (is_in_use(b)) {
-            svec_add_nocopy(obstacles, xasprintf(
-                "port %s is in use; migrate or stop its VM or programs",
-                b->port));
-        } else if (find_moved_vm(b)) {
-            svec_add_nocopy(obstacles,
-                            describe_paths(host, b, find_moved_vm(b)));
+        if (smap_get_bool(&b->options, "moving", false)
+            && pvctl_host_alive(b->host)) {
+            sset_add(&moving, b->port);
         }
     }
+    PVREC_PORT_BINDING_FOR_EACH (b, ctx->idl) {
+        char *why = strcmp(b->host, host->name)
+                    ? NULL : find_obstacle(host, b, &moving);
+
+        if (why) {
+            svec_add_nocopy(obstacles, why);
+        }
+    }
+    sset_destroy(&moving);
 }
 
 static void
@@ -198,7 +264,7 @@ const struct ctl_command_syntax drain_commands[] = {
     { "host-drain", 1, 1, "HOST", pre_drain, cmd_host_drain, NULL, "", RW },
     { "host-undrain", 1, 1, "HOST", pre_drain, cmd_host_undrain, NULL, "",
       RW },
-    { "host-ok-to-stop", 1, 1, "HOST", pre_drain, cmd_host_ok_to_stop, NULL,
-      "", RO },
+    { "host-ok-to-stop", 1, 1, "HOST", pre_ok_to_stop, cmd_host_ok_to_stop,
+      NULL, "", RO },
     { NULL, 0, 0, NULL, NULL, NULL, NULL, NULL, RO },
 };

@@ -83,25 +83,48 @@ get_fit(const char *name, const char *hostname)
            ? FIT_FIRST_LABEL : FIT_NONE;
 }
 
+/* Returns the only host whose hostname 'name' fits best, or NULL.  Stores that
+ * fit in '*bestp', which is FIT_NONE if 'name' is a system-id. */
+static const struct pvrec_host *
+find_by_hostname(const struct ovsdb_idl *idl, const char *name,
+                 enum fit *bestp)
+{
+    const struct pvrec_host *row, *found = NULL;
+
+    *bestp = FIT_NONE;
+    if (!host_names_is_hostname(name) || is_id(idl, name)) {
+        return NULL;
+    }
+    PVREC_HOST_FOR_EACH (row, idl) {
+        enum fit fit = get_fit(name, row->hostname);
+
+        if (fit >= *bestp) {
+            found = fit > *bestp ? row : NULL;
+            *bestp = fit;
+        }
+    }
+    return found;
+}
+
+/* As hostnames_resolve(), without a word. */
+const char *
+hostnames_look_up(const struct ovsdb_idl *idl, const char *name)
+{
+    enum fit best = FIT_NONE;
+    const struct pvrec_host *found = find_by_hostname(idl, name, &best);
+
+    return found ? found->name : name;
+}
+
 /* Returns the id of the host whose hostname 'name' fits best, or else 'name'.
  * Sets ctx->error if several hosts fit equally. */
 const char *
 hostnames_resolve(struct ctl_context *ctx, const char *name)
 {
-    const struct pvrec_host *row, *found = NULL;
     enum fit best = FIT_NONE;
+    const struct pvrec_host *found
+        = ctx->error ? NULL : find_by_hostname(ctx->idl, name, &best);
 
-    if (ctx->error || !host_names_is_hostname(name) || is_id(ctx->idl, name)) {
-        return name;
-    }
-    PVREC_HOST_FOR_EACH (row, ctx->idl) {
-        enum fit fit = get_fit(name, row->hostname);
-
-        if (fit >= best) {
-            found = fit > best ? row : NULL;
-            best = fit;
-        }
-    }
     if (!found && best != FIT_NONE) {
         ctl_error(ctx, "several hosts have the hostname %s; give %sthe "
                   "system-id, which \"host-list\" shows", name,

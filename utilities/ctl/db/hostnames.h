@@ -20,6 +20,7 @@ void hostnames_pre(struct ovsdb_idl *);
 void hostnames_read(const struct ovsdb_idl *);
 const struct pvrec_host *hostnames_get_host(struct ctl_context *,
                                             const char *name);
+const char *hostnames_look_up(const struct ovsdb_idl *, const char *name);
 const char *hostnames_resolve(struct ctl_context *, const char *name);
 
 #endif /* ctl/db/hostnames.h */

@@ -11,6 +11,7 @@
 #include "common/heartbeat.h"
 #include "common/host-verdict.h"
 #include "ctl/base/probe.h"
+#include "ctl/db/hostnames.h"
 #include "ctl/db/pvctl.h"
 #include "openvswitch/poll-loop.h"
 #include "openvswitch/shash.h"
@@ -23,9 +24,13 @@ struct question {
     int64_t alive_at;           /* The host's heartbeat before the question. */
     long long int at;           /* time_msec() of the question. */
     bool answered;              /* By the host's agent. */
+    bool is_cut_off;            /* That agent does not reach the database. */
 };
 
 static struct shash questions = SHASH_INITIALIZER(&questions);  /* By host. */
+
+/* Hosts, as a command names them, that are asked whatever their heartbeats. */
+static struct sset doubted = SSET_INITIALIZER(&doubted);
 
 /* From the reports that are not void. */
 static struct sset reported_dead = SSET_INITIALIZER(&reported_dead);
@@ -194,11 +199,12 @@ write_cfg(struct ovsdb_idl *idl, const struct sset *hosts, int64_t cfg,
 }
 
 static void
-note_answer(const char *name)
+note_answer(const char *name, bool is_cut_off)
 {
     struct question *q = shash_find_data(&questions, name);
 
     q->answered = true;
+    q->is_cut_off = is_cut_off;
 }
 
 /* Removes from 'silent' each host that answers its question by 'deadline'. */
@@ -214,7 +220,7 @@ collect_answers(struct ovsdb_idl *idl, struct sset *silent,
                 = pvctl_host_private_find(name);
 
             if (!row || row->cfg >= 0) {
-                note_answer(name);
+                note_answer(name, false);
                 sset_delete(silent, SSET_NODE_FROM_NAME(name));
             }
         }
@@ -239,12 +245,20 @@ ask_directly(const struct sset *hosts, int timeout_ms)
     probe_run(probes, n, timeout_ms);
     for (size_t i = 0; i < n; i++) {
         if (!strcmp(probe_get_string(probes[i].result, "host"), names[i])) {
-            note_answer(names[i]);
+            note_answer(names[i],
+                        probe_get(probes[i].result, "cut_off", JSON_TRUE));
         }
         probe_uninit(&probes[i]);
     }
     free(probes);
     free((void *) names);
+}
+
+/* Has the next liveness_ask() ask the host that a command calls 'name'. */
+void
+liveness_doubt(const char *name)
+{
+    sset_add(&doubted, name);
 }
 
 /* Asks the hosts that are in doubt, and waits for at most 'timeout_ms' for
@@ -253,15 +267,25 @@ void
 liveness_ask(struct ovsdb_idl *idl, int timeout_ms)
 {
     struct sset silent = SSET_INITIALIZER(&silent);
+    struct sset named = SSET_INITIALIZER(&named);
     const struct pvrec_host_private *row;
+    const char *name = NULL;
 
     if (!pvctl_indexes.host_private) {
         return;
     }
+    SSET_FOR_EACH (name, &doubted) {
+        sset_add(&named, hostnames_look_up(idl, name));
+    }
     read_reports(idl);
     PVREC_HOST_PRIVATE_FOR_EACH (row, idl) {
-        if (judge(row, false) == HOST_SUSPECT) {
-            const struct question q = { row->alive_at, time_msec(), false };
+        enum host_verdict verdict = judge(row, false);
+
+        if (verdict == HOST_SUSPECT
+            || (verdict != HOST_DEAD && sset_contains(&named, row->host)
+                && !find_question(row->host))) {
+            const struct question q = { .alive_at = row->alive_at,
+                                        .at = time_msec() };
 
             free(shash_replace(&questions, row->host, xmemdup(&q, sizeof q)));
             sset_add(&silent, row->host);
@@ -283,9 +307,19 @@ liveness_ask(struct ovsdb_idl *idl, int timeout_ms)
     }
     read_reports(idl);
     sset_destroy(&silent);
+    sset_destroy(&named);
 }
 
 /* Verdicts. */
+
+/* Are the rows of 'host' known to be up to date, after liveness_doubt()? */
+bool
+liveness_is_current(const char *host)
+{
+    const struct question *q = find_question(host);
+
+    return q && q->answered && !q->is_cut_off;
+}
 
 /* Returns the age of the last sign of life of 'host', or -1 if it never gave
  * one.  It is HEARTBEAT_DEAD_MS or more if and only if the host is dead. */

@@ -26,8 +26,10 @@
 
 struct ovsdb_idl;
 
+void liveness_doubt(const char *name);
 void liveness_ask(struct ovsdb_idl *, int timeout_ms);
 
+bool liveness_is_current(const char *host);
 int64_t liveness_get_age_ms(const char *host);
 int64_t liveness_get_skew_ms(const char *host);
 

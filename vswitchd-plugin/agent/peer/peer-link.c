@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "agent/cluster/cluster.h"
 #include "agent/cluster/remote-hosts.h"
 #include "agent/peer/peers.h"
 #include "common/ovs-compat.h"
@@ -115,6 +116,8 @@ peer_link_greet(struct peer_link *link, const char *own_name)
     json_object_put(hello, "clock", json_integer_create(time_wall_msec()));
     json_object_put(hello, "hosts",
                     json_integer_create(remote_hosts_get_digest()));
+    json_object_put(hello, "cut_off",
+                    json_boolean_create(!cluster_is_connected()));
     write_notification(link, "hello", json_array_create_1(hello));
 }
 

@@ -18,6 +18,7 @@
 #define REST_MS 1000            /* Between two changes of 'current'. */
 
 static struct sset current = SSET_INITIALIZER(&current);
+static bool was_resuming;               /* At the last update(). */
 static long long int rest_until;        /* In time_msec(). */
 
 static bool
@@ -34,7 +35,7 @@ is_outdated(void)
             n++;
         }
     }
-    return n != sset_count(&current);
+    return n != sset_count(&current) || was_resuming != registry_is_resuming();
 }
 
 static void
@@ -42,6 +43,7 @@ update(void)
 {
     const struct port *port;
 
+    was_resuming = registry_is_resuming();
     sset_clear(&current);
     REGISTRY_FOR_EACH_PORT (port) {
         if (port->n_sessions) {
@@ -67,6 +69,28 @@ ports_in_use_wait(void)
 {
     if (is_outdated()) {
         poll_timer_wait_until(rest_until);
+    } else if (was_resuming) {
+        poll_timer_wait(REGISTRY_RESUME_MS - registry_get_age_ms());
+    }
+}
+
+/* The sessions of the last agent may have yet to attach to a resuming one. */
+static void
+write_row(const struct ovsdb_idl *idl, const struct pvrec_host_private *row)
+{
+    struct sset all;
+
+    sset_clone(&all, &current);
+    if (was_resuming) {
+        sset_add_array(&all, row->ports_in_use, row->n_ports_in_use);
+    }
+
+    const char **names = sset_array(&all);
+    pvrec_host_private_set_ports_in_use(row, names, sset_count(&all));
+    free((void *) names);
+    sset_destroy(&all);
+    if (ovsdb_idl_server_has_column(idl, &pvrec_host_private_col_resuming)) {
+        pvrec_host_private_set_resuming(row, was_resuming);
     }
 }
 
@@ -84,11 +108,7 @@ ports_in_use_sync(struct ovsdb_idl *idl, const char *host)
     update();
     PVREC_HOST_PRIVATE_FOR_EACH (row, idl) {
         if (!strcmp(row->host, host)) {
-            const char **names = sset_array(&current);
-
-            pvrec_host_private_set_ports_in_use(row, names,
-                                                sset_count(&current));
-            free((void *) names);
+            write_row(idl, row);
         }
     }
 }
