@@ -168,6 +168,7 @@ TESTSUITE_HELPERS = \
 	tests/system/lib/vm-hard-moves.py \
 	tests/system/lib/gateway_guest.py \
 	tests/system/lib/vm-gateway-fabrics.py \
+	tests/system/lib/vm-gateway-writes.py \
 	tests/system/lib/vm-gateway.py \
 	tests/system/lib/vm-large.py \
 	tests/system/lib/vm-migration.py \
@@ -267,6 +268,7 @@ GUESTS = \
 	tests/vms/demo \
 	tests/vms/doorbells.py \
 	tests/vms/fabrics.py \
+	tests/vms/late_writes.py \
 	tests/vms/faults.py \
 	tests/vms/hard_moves.py \
 	tests/vms/managed.py \
@@ -530,7 +532,8 @@ tests_scale_rank_SOURCES = tests/programs/scale/rank.c
 tests_scale_rank_LDADD = -libverbs
 
 noinst_PROGRAMS += tests/nvme-array
-tests_nvme_array_SOURCES = tests/programs/nvme-array.c
+tests_nvme_array_SOURCES = tests/programs/nvme-array.c \
+	tests/programs/vm-nvme-version.h
 tests_nvme_array_LDADD = -lrdmacm -libverbs
 
 # Holds the second connection of the program that preloads it.

@@ -8,6 +8,7 @@ import os
 import re
 import shutil
 import threading
+import time
 from pathlib import Path
 
 import nvme_array
@@ -125,8 +126,16 @@ class UsesArray:
         self.ask('io n=8 size=131072')
         self.ask('start size=8192 depth=2')
 
+    def reset_controller(self, path):
+        """The array has a write of that path, if the path is live.  It fetches
+        the data when the guest has written newer ones."""
+        self.ask(f'hold path={path}')
+        time.sleep(0.3)
+        self.ask(f'lose path={path}')
+
     def check_io(self):
-        """All paths are back, and at no time was there none."""
+        """All paths are back, at no time was there none, and the array has
+        had no write after a newer one."""
         def goes_on():
             now = self.ask('status')
             assert now['fewest'], now
@@ -134,10 +143,12 @@ class UsesArray:
 
         done = self.ask('status')['done']
         wait_for('I/O on all paths to the array', goes_on)
+        nvme_array.check_versions(self.disk_file)
 
     def end_io(self):
         self.ask('stop')
         assert self.disk() == self.disk_file.read_bytes()
+        nvme_array.check_versions(self.disk_file)
 
 
 class Database(UsesArray, Guest):

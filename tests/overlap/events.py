@@ -1,7 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 # Copyright (c) 2026 The ovs-pvrdma authors.
-"""The events of a round.  Each undoes itself, and none but crash() and
-gateways() may cost a connection.  A feature that brings a new event adds it.
+"""The events of a round.  Each undoes itself, and none but crash(),
+gateways() and controller() may cost a connection.  A feature that brings a new
+event adds it.
 
 An event takes the bed and its drawn arguments, and may return a remark.  Two
 events that use the same thing do not share a round.
@@ -219,6 +220,11 @@ def gateways(bed, how):
             with contextlib.suppress(ProcessLookupError):
                 os.kill(pids[0], signal.SIGKILL)
             return
+
+
+@event(4, 'controller', range(4))
+def controller(bed, path):
+    bed.ends['vd'].reset_controller(path)
 
 
 @event(2, 'connect', ('pa', 'po'))

@@ -12,10 +12,20 @@
  * traffic class of each admin queue to the file $NVME_ARRAY_LOG.
  *
  * If the file $NVME_ARRAY_GATE exists, an I/O queue appends a byte to that
- * file at its first command, and answers when nobody has the file's lock. */
+ * file at its first command, and answers when nobody has the file's lock.
+ * $NVME_ARRAY_ACCEPT_GATE does the same at an I/O queue's request.
+ *
+ * A write may ask to be held for some milliseconds.  The array fetches its
+ * data then, or as soon as two other writes have changed those blocks.
+ *
+ * No version (vm-nvme-version.h) may fall.  A write that was overtaken within the
+ * array is dropped.  It is late if its queue still delivers after that.  The
+ * file DISK.events gets a line for each write that is "held", and then
+ * "stored" or "dropped", and for each that is "late". */
 
 #include <arpa/inet.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <pthread.h>
 #include <rdma/rdma_verbs.h>
 #include <sys/file.h>
@@ -24,6 +34,7 @@
 #include <unistd.h>
 
 #include "scale/scale.h"
+#include "vm-nvme-version.h"
 
 enum { MAX_ENTRIES = 128, DISK_SIZE = 512 << 10, MAX_IO = 128 << 10 };
 enum { BLOCK = 512 };
@@ -32,7 +43,8 @@ enum { WRITE = 1, READ = 2, INLINE = 1, BAD_QUEUE_SIZE = 4 };
 struct __attribute__((packed)) capsule {
     uint8_t opcode, flags;
     uint16_t id;
-    uint8_t unused[20];
+    uint32_t space;
+    uint64_t hold_ms, unused;
     uint64_t address;
     uint8_t size[3];
     uint32_t key;
@@ -52,6 +64,8 @@ struct queue {
 };
 
 static uint8_t *disk;
+static pthread_mutex_t disk_mutex = PTHREAD_MUTEX_INITIALIZER;
+static int events_fd;
 
 static bool
 await_send(const struct queue *q, int result)
@@ -59,6 +73,64 @@ await_send(const struct queue *q, int result)
     struct ibv_wc wc;
 
     return !result && rdma_get_send_comp(q->id, &wc) == 1 && !wc.status;
+}
+
+/* Returns 0 for data without a version. */
+static uint64_t
+get_version(const uint8_t *data)
+{
+    struct nvme_version version;
+
+    memcpy(&version, data, sizeof version);
+    return version.magic == NVME_VERSION_MAGIC ? version.number : 0;
+}
+
+static void
+hold(const struct capsule *c, const uint8_t *at)
+{
+    uint64_t last = get_version(at);
+    int n_changes = 0;
+
+    dprintf(events_fd, "held\n");
+    for (uint64_t ms = 0; ms < c->hold_ms && n_changes < 2; ms++) {
+        usleep(1000);
+        n_changes += last != get_version(at);
+        last = get_version(at);
+    }
+}
+
+/* For inline data, this only asks whether the peer's QP is still there. */
+static bool
+fetch(struct queue *q, const struct capsule *c, size_t size)
+{
+    return await_send(q, rdma_post_read(
+        q->id, NULL, q->data, c->type == INLINE ? 0 : size, q->data_mr,
+        IBV_SEND_SIGNALED, c->address, c->key));
+}
+
+/* Returns false if the queue has ended. */
+static bool
+store(struct queue *q, const struct capsule *c, uint8_t *at, size_t size)
+{
+    const uint8_t *data = c->type == INLINE ? c->data : q->data;
+    uint64_t before = get_version(at);
+
+    if (c->type != INLINE && !fetch(q, c, size)) {
+        return false;
+    }
+    pthread_mutex_lock(&disk_mutex);
+    uint64_t version = get_version(data);
+    bool falls = version && version < get_version(at);
+    if (!falls) {
+        memcpy(at, data, size);
+    }
+    pthread_mutex_unlock(&disk_mutex);
+
+    if (falls && ((c->type != INLINE && version < before)
+                  || fetch(q, c, size))) {
+        dprintf(events_fd, "late\n");
+    }
+    return !falls;
 }
 
 static bool
@@ -73,13 +145,14 @@ move_data(struct queue *q, const struct capsule *c)
             q->id, NULL, memcpy(q->data, at, size), size, q->data_mr,
             IBV_SEND_SIGNALED, c->address, c->key));
     }
-    if (c->type != INLINE && !await_send(q, rdma_post_read(
-            q->id, NULL, q->data, size, q->data_mr, IBV_SEND_SIGNALED,
-            c->address, c->key))) {
-        return false;
+    if (!c->hold_ms) {
+        return store(q, c, at, size);
     }
-    memcpy(at, c->type == INLINE ? c->data : q->data, size);
-    return true;
+    hold(c, at);
+
+    bool is_stored = store(q, c, at, size);
+    dprintf(events_fd, is_stored ? "stored\n" : "dropped\n");
+    return is_stored;
 }
 
 static bool
@@ -90,9 +163,9 @@ await_capsule(struct queue *q, struct capsule *c)
 }
 
 static void
-pass_gate(void)
+pass_gate(const char *variable)
 {
-    const char *path = getenv("NVME_ARRAY_GATE");
+    const char *path = getenv(variable);
     int fd = path ? open(path, O_WRONLY | O_APPEND | O_CLOEXEC) : -1;
 
     if (fd >= 0) {
@@ -115,7 +188,7 @@ serve(void *q_)
         int flags = n % q->n_entries ? 0 : IBV_SEND_SIGNALED;
 
         if (n == 1 && !q->is_admin) {
-            pass_gate();
+            pass_gate("NVME_ARRAY_GATE");
         }
         c->response[0] = 1;     /* The controller's id, or its readiness. */
         c->response[6] = c->id;
@@ -189,8 +262,11 @@ main(int argc, char *argv[])
     CHECK(channel && argc > 1 && inet_aton(argv[1], &own.sin_addr));
     if (argc > 2) {
         int fd = open(argv[2], O_RDWR | O_CREAT, 0600);
+        char name[PATH_MAX];
 
-        CHECK(fd >= 0 && !ftruncate(fd, DISK_SIZE));
+        snprintf(name, sizeof name, "%s.events", argv[2]);
+        events_fd = open(name, O_WRONLY | O_CREAT | O_APPEND, 0600);
+        CHECK(fd >= 0 && events_fd >= 0 && !ftruncate(fd, DISK_SIZE));
         disk = mmap(NULL, DISK_SIZE, PROT_READ | PROT_WRITE, MAP_SHARED, fd,
                     0);
     }
@@ -205,6 +281,8 @@ main(int argc, char *argv[])
         if (event->event == RDMA_CM_EVENT_CONNECT_REQUEST) {
             if (!request[2]) {
                 log_request(event->id);
+            } else {
+                pass_gate("NVME_ARRAY_ACCEPT_GATE");
             }
             if (request[6] < MAX_ENTRIES && !request[7]) {
                 accept_queue(event->id, request[6] + 1, !request[2]);

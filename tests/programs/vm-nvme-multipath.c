@@ -5,11 +5,18 @@
 /* An initiator with several paths of many queues to one disk.  As in Linux, an
  * I/O whose path ends is repeated on another, and the path is connected again.
  * Each slot has an extent of the disk, which it writes and reads back in turn.
+ * Those writes have rising versions, which nvme-array checks.
  *
  *   add to=ADDRESS [queues=1] [queue=32] [nqn=] [tos=] [mtu=]
  *       [timeout=SECONDS]
  *               Connects a further path: an admin queue and the I/O queues, of
  *               'queue' entries each.
+ *   hold path= [ms=20000]
+ *               Asks nvme-array to hold the next write by that path, which is
+ *               counted from 0.
+ *   lose path= [how=drain|destroy]
+ *               Resets the path's controller, and answers with the time that
+ *               this took.  "destroy" does not stop the QPs first.
  *   retry on=0|1    Whether paths that have ended are connected again.
  *   start [op=mix|read|write] [n=] [size=4096] [depth=4]
  *               Starts 'n' I/Os, or with n=0 an endless run.  Only "mix"
@@ -27,7 +34,9 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/param.h>
+#include <time.h>
 
+#include "programs/vm-nvme-version.h"
 #include "programs/vm-nvme.h"
 
 enum { MAX_PATHS = 16, MAX_QUEUES = 65, MAX_DEPTH = 128, ADMIN_SIZE = 32 };
@@ -64,6 +73,7 @@ static struct path {
     size_t n_open;              /* Queues that rdma_cm has begun to connect. */
     size_t n_up;                /* Those that the array has accepted. */
     size_t turn;                /* Chooses the next I/O queue. */
+    uint64_t hold_ms;           /* For the next write. */
     struct slot connect;
     const char *failure;        /* Since the last attempt began, or NULL. */
     int64_t due_ms;             /* Of that attempt's end, or of the next. */
@@ -197,9 +207,13 @@ issue(struct slot *s)
         struct path *p = &paths[turn++ % n_paths];
 
         if (is_live(p)) {
+            uint64_t hold_ms = s->reads ? 0 : p->hold_ms;
+
+            p->hold_ms -= hold_ms;
             submit(&p->queues[1 + p->turn++ % (p->n_queues - 1)], s,
                    (struct nvme_command) {
                        .opcode = s->reads ? NVME_READ : NVME_WRITE, .nsid = 1,
+                       .reserved = { hold_ms },
                        .io = { offset_of(s) / BLOCK, job.size / BLOCK - 1 },
                    }, job.size);
             return;
@@ -219,6 +233,15 @@ open_io(struct slot *s)
     job.n_busy++;
     for (size_t i = 0; job.reads && job.writes && i < job.size / 8; i++) {
         words[i] = ++seed * UINT64_C(0x9e3779b97f4a7c15);
+    }
+    if (job.reads && job.writes && !s->reads) {
+        struct timespec now;
+
+        clock_gettime(CLOCK_MONOTONIC, &now);
+        *(struct nvme_version *) words = (struct nvme_version) {
+            NVME_VERSION_MAGIC,
+            now.tv_sec * UINT64_C(1000000000) + now.tv_nsec,
+        };
     }
 }
 
@@ -438,6 +461,38 @@ do_add(void)
     }
 }
 
+static struct path *
+path_option(void)
+{
+    uint64_t i = number_option("path", 0);
+
+    must(i < n_paths ? 0 : EINVAL, "path");
+    return &paths[i];
+}
+
+static void
+do_hold(void)
+{
+    path_option()->hold_ms = number_option("ms", 20000);
+    printf("error=none");
+}
+
+static void
+do_lose(void)
+{
+    bool drains = !strcmp(word_option("how", "drain"), "drain");
+    int64_t began_ms = vm_kernel_now_ms();
+    struct path *p = path_option();
+
+    p->hold_ms = 0;
+    fail(p, "lost");
+    for (size_t i = p->n_open; !drains && i-- > 0;) {
+        must(vm_link_abandon(&p->queues[i].link), "destroying a queue");
+    }
+    close_path(p);
+    printf("ms=%" PRId64 " error=none", vm_kernel_now_ms() - began_ms);
+}
+
 static void
 do_retry(void)
 {
@@ -529,7 +584,8 @@ start(void)
 static const struct command commands[] = {
     { "add", do_add }, { "retry", do_retry }, { "start", do_start },
     { "status", do_status }, { "wait", do_wait }, { "stop", do_stop },
-    { "io", do_io }, { "dump", do_dump }, { NULL, NULL },
+    { "io", do_io }, { "dump", do_dump }, { "hold", do_hold },
+    { "lose", do_lose }, { NULL, NULL },
 };
 
 const struct role multipath_role = {

@@ -6,11 +6,11 @@ import contextlib
 import json
 from pathlib import Path
 
-from commands import ctl, wait_for
+from commands import ctl, on, wait_for
 from far import ended
 from machines import fabric
 from moves import install, state_version, versions
-from nvme_array import Array
+from nvme_array import Array, check_versions
 from played_qemu import Mover
 from played_vm import Vm
 from versions import agent, check_runs, restart
@@ -27,8 +27,12 @@ def gateway_pid():
 
 
 def replace_gateway(vm):
-    """A gateway of 0.7.0 does not tell which paths are last ones."""
+    """The release's gateway does not tell which paths are usable."""
+    def doctor():
+        return on('h1', 'pvrdma-ctl', 'doctor', 'vm', check=False)
+
     pid = gateway_pid()
+    assert 'a write after the guest has given it up' in doctor()
     assert agent('h1', 'pvrdma/replace-gateways')
     wait_for('the advice',
              lambda: '--end-traffic' in agent('h1', 'pvrdma/show', 'vm'))
@@ -36,6 +40,7 @@ def replace_gateway(vm):
     assert agent('h1', 'pvrdma/replace-gateways', '--end-traffic')
     wait_for('the end of the gateway', lambda: ended(pid))
     wait_for('the paths', lambda: 'live=2' in vm.run('status'))
+    wait_for('the doctor', lambda: 'has given it up' not in doctor())
 
 
 def outlives_upgrade():
@@ -74,3 +79,4 @@ def outlives_upgrade():
         check_runs(gateway_pid(), new, 'ovs-pvrdma-nvme')
         vm.run('stop', losses=2, fewest=1)
         assert vm.disk() == DISK.read_bytes()
+        check_versions(DISK)

@@ -274,6 +274,20 @@ def maintenance(site):
 
 
 @procedure
+def resets(site):
+    """a guest resets controllers with writes open while its agent hangs"""
+    db = site.vms['db']
+    n_dropped = nvme_array.count_events(db.disk_file, 'dropped')
+    with stopped(versions.pid_of(db.host, AGENT)):
+        db.reset_controller(0)
+    db.check_io()
+    db.reset_controller(3)
+    wait_for('the array', lambda: n_dropped + 2
+             == nvme_array.count_events(db.disk_file, 'dropped')
+             or nvme_array.check_versions(db.disk_file))
+
+
+@procedure
 def new_address(site):
     """a host gets a new address"""
     sh('h4', """echo 1 >/proc/sys/net/ipv4/conf/eth0/promote_secondaries
@@ -313,7 +327,7 @@ def accounts(site):
         pair.tell('run', 0)
     site.check_traffic(has_ended=True)
     site.pairs.clear()
-    assert site.vms['db'].ask('status')['losses'] == 12
+    assert site.vms['db'].ask('status')['losses'] == 14
     site.vms['db'].end_io()
     site.vms['db'].ask('start')
 

@@ -17,7 +17,17 @@ PATHS = [f'{net}.{n}' for net in NETS for n in (50, 51)]
 
 # Precedes the sandbox's command.
 WITH_FABRIC = ['sh', '-c', 'PVRDMA_SYSFS=$PWD/sysfs PVRDMA_FABRIC=$PWD/f '
-               'exec "$@"', 'sh']
+               'PVRDMA_SETTLE_MS=200 exec "$@"', 'sh']
+
+
+def count_events(disk, word):
+    """See programs/nvme-array.c."""
+    return Path(f'{disk}.events').read_text().split().count(word)
+
+
+def check_versions(disk):
+    n = count_events(disk, 'late')
+    assert not n, f'the array got {n} writes after newer ones'
 
 
 class Array:

@@ -322,6 +322,25 @@ drain(struct vm_link *link)
     return error;
 }
 
+/* Destroys 'link', if it exists, without a word and without a drain. */
+int
+vm_link_abandon(struct vm_link *link)
+{
+    if (!link->kernel) {
+        return 0;
+    }
+    for (struct vm_link **p = &link->kernel->links; *p; p = &(*p)->next) {
+        if (*p == link) {
+            *p = link->next;
+            break;
+        }
+    }
+    link->kernel = NULL;
+
+    int error = vm_driver_destroy_qp(&link->qp);
+    return error ? error : vm_driver_destroy_cq(&link->cq);
+}
+
 /* Disconnects, drains and destroys 'link', if it exists. */
 int
 vm_link_destroy(struct vm_link *link)
@@ -340,17 +359,9 @@ vm_link_destroy(struct vm_link *link)
     if (!error) {
         error = drain(link);
     }
-    for (struct vm_link **p = &link->kernel->links; *p; p = &(*p)->next) {
-        if (*p == link) {
-            *p = link->next;
-            break;
-        }
-    }
-    link->kernel = NULL;
-    if (!error) {
-        error = vm_driver_destroy_qp(&link->qp);
-    }
-    return error ? error : vm_driver_destroy_cq(&link->cq);
+
+    int destroy_error = vm_link_abandon(link);
+    return error ? error : destroy_error;
 }
 
 /* Interrupts. */

@@ -96,6 +96,7 @@ int vm_link_connect(struct vm_link *, const uint8_t gid[16], uint16_t port,
                     const void *data, size_t size);
 int vm_link_accept(struct vm_link *, const struct drv_mad *req,
                    const uint8_t gid[16], const void *data, size_t size);
+int vm_link_abandon(struct vm_link *);
 int vm_link_destroy(struct vm_link *);
 
 #endif /* tests/support/vm-kernel.h */

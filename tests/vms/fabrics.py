@@ -42,10 +42,11 @@ def restart_agents(bed):
 
 
 @contextlib.contextmanager
-def fabrics(bed):
+def fabrics(bed, settle_ms):
     """Yields the words for a command on the arrays' switch."""
     os.environ.update(PVRDMA_SYSFS=f'{bed.directory}/sysfs',
-                      PVRDMA_FABRIC=f'{bed.directory}/f')
+                      PVRDMA_FABRIC=f'{bed.directory}/f',
+                      PVRDMA_SETTLE_MS=settle_ms)
     try:
         with nvme_array.two_fabrics(HOSTS) as array:
             restart_agents(bed)
@@ -60,7 +61,9 @@ def fabrics(bed):
             ctl('--if-exists native-del dvs0 ' + address)
         for host, name in UPLINKS:
             vsctl('--if-exists del-port ' + name, host=host)
-        del os.environ['PVRDMA_SYSFS'], os.environ['PVRDMA_FABRIC']
+        os.unlink(os.environ['PVRDMA_FABRIC'])
+        for name in 'SYSFS', 'FABRIC', 'SETTLE_MS':
+            del os.environ['PVRDMA_' + name]
         restart_agents(bed)
 
 
@@ -77,23 +80,39 @@ def serve(array):
                   f'ln -s {NVMET}/subsystems/{NQN} subsystems/')
 
 
-def connect(guest):
+def connect_command(address, *options):
     """An emulated machine may stand for longer than NVMe's default of 5 s."""
-    def command(address):
-        return (f'echo transport=rdma,traddr={address},trsvcid=4420,nqn={NQN},'
-                'keep_alive_tmo=60 >/dev/nvme-fabrics')
+    return (f'echo transport=rdma,traddr={address},trsvcid=4420,nqn={NQN},'
+            f'{",".join(["keep_alive_tmo=60", *options])} >/dev/nvme-fabrics')
 
+
+def connect(guest, addresses, *options):
     guest.wait_ready()
     guest.run('modprobe nvme_rdma' + ''.join(
         f'; ip route add {net}.0/24 dev eth0' for net in NETS))
-    for address in PATHS:
-        guest.run(command(address))
-    guest.wait_until('test $(ls -d /sys/block/nvme0c*n1 | wc -l) = 4')
+    for address in addresses:
+        guest.run(connect_command(address, *options))
+    guest.wait_until('test $(ls -d /sys/block/nvme0c*n1 | wc -l) = '
+                     f'{len(addresses)}')
     guest.run('echo round-robin >$(echo /sys/class/nvme-subsystem/*/iopolicy)')
 
-    want(not guest.succeeds(command(STRANGER)), STRANGER + ' is reached')
-    said = appctl('pvrdma/history', host=guest.port.host)
-    want(STRANGER in said, 'the host does not tell of the refusal:\n' + said)
+
+@contextlib.contextmanager
+def booted(bed, settle_ms='default'):
+    """Yields a guest on h2, which may move to h1, and an array that serves."""
+    need_namespaces()
+    for name in 'abc':
+        bed.stop(name)
+    with fabrics(bed, settle_ms) as there, moves.traveller(bed) as guest:
+        array = Guest(bed.site, 'array', ArrayPort('array', 4, there=there))
+        bed.running['array'] = array, None
+        array.port.tool('ovs-vsctl', 'set', 'Interface', 'array',
+                        f'options:mac="{array.port.mac}"')
+        array.start_device()
+        array.start_qemu()
+        guest.start_qemu(guest.device_arguments('--migratable'))
+        serve(array)
+        yield guest, array
 
 
 def longest_gap(guest):
@@ -122,19 +141,13 @@ def empty_host(guest, traffic):
 
 @case('fabrics', 'four paths to an array while the host is emptied')
 def four_paths(bed):
-    need_namespaces()
-    for name in 'abc':
-        bed.stop(name)
-    with fabrics(bed) as there, moves.traveller(bed) as guest:
-        array = Guest(bed.site, 'array', ArrayPort('array', 4, there=there))
-        bed.running['array'] = array, None
-        array.port.tool('ovs-vsctl', 'set', 'Interface', 'array',
-                        f'options:mac="{array.port.mac}"')
-        array.start_device()
-        array.start_qemu()
-        guest.start_qemu(guest.device_arguments('--migratable'))
-        serve(array)
-        connect(guest)
+    with booted(bed) as (guest, array):
+        connect(guest, PATHS)
+        want(not guest.succeeds(connect_command(STRANGER)),
+             STRANGER + ' is reached')
+        said = appctl('pvrdma/history', host=guest.port.host)
+        want(STRANGER in said,
+             'the host does not tell of the refusal:\n' + said)
 
         guest.run('dmesg -c >/dev/null')
         traffic = workloads.Traffic(array, guest)

@@ -6,7 +6,6 @@ usage: vm-gateway-fabrics.py TEST...
 """
 import contextlib
 import fcntl
-import json
 import os
 import signal
 import sys
@@ -17,47 +16,29 @@ sys.dont_write_bytecode = True
 sys.path.append(str(Path(__file__).resolve().parents[3] / 'utilities'))
 import nvme_array  # noqa: E402
 from commands import (  # noqa: E402
-    appctl, ctl, on, run_tests, try_ctl, wait_for)
+    appctl, ctl, on, run_tests, stopped, wait_for)
 from ctl import warned  # noqa: E402
-from far import ended, restart  # noqa: E402
-from gateway_guest import DISK, GatewayGuest  # noqa: E402
+from far import ended, pid_of, restart  # noqa: E402
+from gateway_guest import DISK, MultipathGuest, obstacles  # noqa: E402
 from machines import fabric  # noqa: E402
 from nvme_array import NETS, PATHS  # noqa: E402
-from vm_nvme import fields  # noqa: E402
 
 HOSTS = 'h1', 'h2'
 VLANS = 100, 200                # The first is the guest's.
 LOG = Path(os.environ.setdefault('NVME_ARRAY_LOG', 'array.log'))
 GATE = Path(os.environ.setdefault('NVME_ARRAY_GATE', 'array.gate'))
+ACCEPT_GATE = Path(os.environ.setdefault('NVME_ARRAY_ACCEPT_GATE',
+                                         'accept.gate'))
 DEFAULT_MAX_PINNED = 1 << 30
 
 # Longer than the agents take for a step of a handover.
 STEP_S = 2
 
 
-class Guest(GatewayGuest):
-    def __init__(self, *paths):
-        """Each of 'paths' has the words for the guest's command "add"."""
-        super().__init__('multipath', f'vlan={VLANS[0]}')
-        for words in paths:
-            self.run('add to=' + words)
-
-    def start_io(self):
-        self.run('io n=8 size=131072')
-        self.run('start size=16384 depth=8')
-
-    def status(self):
-        return fields(self.run('status'))
-
-    def wait_for_io(self):
-        first = self.status()['done']
-        wait_for('I/O', lambda: self.status()['done'] > first + 16)
-
-    def expect(self, **wanted):
-        with contextlib.suppress(AssertionError):
-            wait_for('it', lambda: wanted.items() <= self.status().items())
-        self.wait_for_io()
-        self.run('status', **wanted)
+class Guest(MultipathGuest):
+    def __init__(self, *paths, options=(), **more):
+        super().__init__(*paths, options=[f'vlan={VLANS[0]}', *options],
+                         **more)
 
     def expect_to_stay(self, **wanted):
         time.sleep(STEP_S)
@@ -70,13 +51,6 @@ class Guest(GatewayGuest):
             self.trace(address).split())
         self.run(f'add to={address} tos=96')
         assert LOG.read_text().splitlines()[-1] == f'from {source} tos 96'
-
-
-def obstacles(host):
-    done = try_ctl('--format=json', 'host-ok-to-stop', host)
-    assert done.returncode == bool(done.stderr), done
-    assert done.returncode or json.loads(done.stdout) is not None
-    return done.stderr
 
 
 @contextlib.contextmanager
@@ -185,6 +159,110 @@ def test_no_way_back():
         guest.expect(losses=4, live=4, fewest=2)
 
 
+def test_room():
+    """The large path needs more than half of max-pinned."""
+    with Guest(PATHS[0] + ' queues=32', PATHS[2] + ' queues=4',
+               options=['max-pinned=32M']) as guest, drained(guest):
+        guest.run('lose path=1')
+        guest.expect(losses=1, live=2)
+        guest.configure('max-pinned=16M')
+        ctl('host-drain h1')
+        wait_for('the reason', lambda: 'would not fit' in obstacles('h1'))
+        guest.expect_to_stay(losses=1, live=2)
+        guest.configure('max-pinned=32M')
+        wait_for('the handover', lambda: not obstacles('h1'))
+        guest.expect(losses=2, live=2, fewest=1)
+
+
+def test_settle():
+    """Runs with the default time, which outlasts two checks of multipathd."""
+    with Guest(PATHS[0]) as guest:
+        began = time.monotonic()
+        guest.run('add to=' + PATHS[2])
+        guest.start_io()
+        guest.run('retry on=0')
+        appctl('pvrdma/replace-gateways', guest.port)
+        wait_for('the reason', lambda: 'multipathd' in guest.doctor())
+        wait_for('a step', lambda: guest.status()['losses'], pause_s=0.2)
+        assert time.monotonic() - began > 10
+        guest.end_io()
+
+
+def test_whole():
+    """The VM moves while the array has yet to accept a path's first queue."""
+    with Guest(PATHS[0] + ' queues=4', PATHS[2]) as guest:
+        def queues(host):
+            return [queue['queue'] for one in guest.gateways(host)
+                    for queue in one.get('queues', [])
+                    if queue['array'] == PATHS[0]]
+
+        guest.start_io()
+        guest.run('retry on=0')
+        guest.run('lose path=0')
+        with ACCEPT_GATE.open('w') as gate:
+            fcntl.flock(gate, fcntl.LOCK_EX)
+            guest.run('retry on=1')
+            wait_for('the request', lambda: ACCEPT_GATE.stat().st_size)
+            ACCEPT_GATE.unlink()
+            guest.qemu.move()
+        guest.expect(losses=1, live=2)
+        assert (sorted(queues('h1')), queues('h2')) == ([0, 1, 2, 3, 4], [])
+        guest.end_io()
+
+
+def test_overlap():
+    """The new host's gateways are replaced while a path returns to one."""
+    with Guest(PATHS[0], PATHS[2]) as guest, drained(guest):
+        with ACCEPT_GATE.open('w') as gate:
+            fcntl.flock(gate, fcntl.LOCK_EX)
+            ctl('host-drain h1')
+            wait_for('the request', lambda: ACCEPT_GATE.stat().st_size)
+            ACCEPT_GATE.unlink()
+            appctl('pvrdma/replace-gateways', guest.port, host='h2')
+        wait_for('the handover', lambda: not obstacles('h1'))
+        guest.expect(losses=3, live=2, fewest=1)
+
+
+def test_dead_path():
+    """A gateway ends during a migration's pause.  Its port goes, or its agent
+    is too new to say so."""
+    for restarts in False, True:
+        with Guest(PATHS[0], PATHS[2] + ' timeout=600') as guest:
+            guest.start_io()
+            guest.hold_write()
+            pid, name = guest.gateway_pid(), guest.gateways()[0]['name']
+            if restarts:
+                restart('h1', 'ovs-pvrdmad')
+                ctl('--wait=hosts sync')
+            with guest.qemu.moving():
+                os.kill(pid, signal.SIGKILL)
+                wait_for('the end', lambda: restarts
+                         or name not in ctl('list Port_Binding'))
+            guest.expect(losses=1, live=2)
+            guest.end_io()
+
+
+def test_ok_to_stop():
+    with Guest() as guest:
+        wait_for('the use', lambda: 'is in use' in obstacles('h1'))
+        with guest.qemu.moving():
+            for host in HOSTS:
+                wait_for('the pause',
+                         lambda: 'or migrating' in obstacles(host))
+        wait_for('the move', lambda: not obstacles('h1'))
+        with stopped(pid_of('h1', 'ovs-pvrdmad')):
+            assert 'does not answer' in obstacles('h1')
+        wait_for('its return', lambda: not obstacles('h1'))
+
+        with guest.worker_stopped():
+            restart('h2', 'ovs-pvrdmad')
+            ctl('--wait=hosts sync')
+            assert 'just restarted' in obstacles('h2')
+            assert 'is in use' in obstacles('h2')
+        wait_for('the agent', lambda: 'just restarted' not in obstacles('h2'),
+                 pause_s=0.5)
+
+
 def test_replace():
     with Guest(*PATHS) as guest:
         guest.start_io()
@@ -217,7 +295,8 @@ def test_unheard():
 def test_queues():
     """Eight paths of 64 queues, also through a handover."""
     with Guest(*(f'{address} queues=64 queue=128 nqn={nqn}'
-                 for address in PATHS for nqn in ('data', 'log'))) as guest:
+                 for address in PATHS for nqn in ('data', 'log')),
+               rate=0) as guest:
         assert guest.metric('gateway_queues') == 8 * 65
         idle = guest.metric('pinned_bytes')
         print(f'{idle / 2 ** 20:.0f} MiB are pinned at rest')
