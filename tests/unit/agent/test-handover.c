@@ -117,10 +117,10 @@ test_handover_keeps_a_last_path(void)
 static void
 test_handover_counts_usable_paths(void)
 {
-    /* multipathd needs time, also if the operator would accept a pause. */
+    /* multipathd needs time.  A path that keeps changing never has it. */
     CU_ASSERT(first("a11 B21s", HANDOVER_SETTLING, ""));
     CU_ASSERT(first("a11! b21s!", HANDOVER_ENDING, "b2"));
-    CU_ASSERT(first("a11s! b21s!", HANDOVER_SETTLING, ""));
+    CU_ASSERT(first("a11s! b21s!", HANDOVER_ENDING, "a1"));
     CU_ASSERT(first("a11 b21", HANDOVER_ENDING, "a1"));
     CU_ASSERT(next("A11s b21", HANDOVER_SETTLING, "a1"));
 

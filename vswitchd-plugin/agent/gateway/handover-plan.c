@@ -223,8 +223,7 @@ follow_step(struct plan *plan, enum retirement retirement,
     return HANDOVER_DONE;
 }
 
-/* Marks the next step.  Returns HANDOVER_ENDING, or the first obstacle.  No
- * step is forced while a safe one needs only time. */
+/* Marks the next step.  Returns HANDOVER_ENDING, or the first obstacle. */
 static enum handover_verdict
 choose_step(struct plan *plan, struct in6_addr *arrayp)
 {
@@ -255,7 +254,7 @@ choose_step(struct plan *plan, struct in6_addr *arrayp)
             forced = p;
         }
     }
-    chosen = chosen || first_obstacle == HANDOVER_SETTLING ? chosen : forced;
+    chosen = chosen ? chosen : forced;
     if (!chosen) {
         return first_obstacle;
     }
