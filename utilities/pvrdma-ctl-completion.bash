@@ -40,8 +40,8 @@ _pvrdma_ctl_argument() {
     TABLE)
         echo Global Switch Port Port_Binding Port_Gid Host Host_Private \
             Uplink Translation Live_Path Gateway_Path Native_Endpoint \
-            Connection SSL \
-            RBAC_Role RBAC_Permission Port_Group Uplink_Definition ;;
+            Connection SSL RBAC_Role RBAC_Permission Port_Group \
+            Uplink_Definition ;;
     RECORD) _pvrdma_ctl_names "$2" name ;;
     esac
 }

@@ -18,9 +18,9 @@
  * A write may ask to be held for some milliseconds.  The array fetches its
  * data then, or as soon as two other writes have changed those blocks.
  *
- * No version (vm-nvme-version.h) may fall.  A write that was overtaken within the
- * array is dropped.  It is late if its queue still delivers after that.  The
- * file DISK.events gets a line for each write that is "held", and then
+ * No version (vm-nvme-version.h) may fall.  A write that was overtaken within
+ * the array is dropped.  It is late if its queue still delivers after that.
+ * The file DISK.events gets a line for each write that is "held", and then
  * "stored" or "dropped", and for each that is "late". */
 
 #include <arpa/inet.h>

@@ -64,7 +64,8 @@ next(const char *text, enum handover_verdict verdict, const char *ending)
         paths[n++] = parse(word);
     }
 
-    bool is_right = handover_plan(&step, paths, n, max_pinned, &array) == verdict;
+    bool is_right = handover_plan(&step, paths, n, max_pinned, &array)
+                    == verdict;
     for (size_t i = 0; i < step.n; i++) {
         seen[2 * i] = step.paths[i].gateway[0];
         seen[2 * i + 1] = (char) step.paths[i].path.array.s6_addr[15];

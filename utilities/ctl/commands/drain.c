@@ -164,8 +164,8 @@ is_open(const struct pvrec_port_binding *b)
     return false;
 }
 
-/* Returns why the binding 'b' of 'host' needs that host, or NULL.  'moving' has
- * the ports whose VMs are between two hosts. */
+/* Returns why the binding 'b' of 'host' needs that host, or NULL.  'moving'
+ * has the ports whose VMs are between two hosts. */
 static char *
 find_obstacle(const struct pvrec_host *host,
               const struct pvrec_port_binding *b, const struct sset *moving)
