@@ -25,6 +25,7 @@ TESTSUITE_AT = \
 	tests/system/lib/cm-programs.at \
 	tests/system/lib/cm.at \
 	tests/system/lib/containers.at \
+	tests/system/lib/defaults.at \
 	tests/system/lib/lanes.at \
 	tests/system/lib/develop.at \
 	tests/system/lib/strict.at \
@@ -86,6 +87,7 @@ TESTSUITE_HELPERS = \
 	tests/support/played_keeper.py \
 	tests/support/played_qemu.py \
 	tests/support/played_vm.py \
+	tests/support/tenants.py \
 	tests/support/vm_nvme.py \
 	tests/support/port_messages.py \
 	tests/support/port_client.py \
@@ -133,6 +135,7 @@ TESTSUITE_HELPERS = \
 	tests/system/lib/agent-cm.py \
 	tests/system/lib/agent-mounts.py \
 	tests/system/lib/agent-ud.py \
+	tests/system/lib/defaults-text.py \
 	tests/system/lib/loop-faults.py \
 	tests/system/lib/loop-echo.py \
 	tests/system/lib/exec.py \

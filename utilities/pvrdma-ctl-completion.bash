@@ -4,6 +4,11 @@
 # Completion of pvrdma-ctl's command line in bash: options, commands, and what
 # their arguments are names of.  pvrdma-ctl itself says what commands it has.
 
+# Each function prints one candidate on a line.
+_pvrdma_ctl_say() {
+    printf '%s\n' "$@"
+}
+
 # _pvrdma_ctl_names TABLE COLUMN: the names that the database has.
 _pvrdma_ctl_names() {
     pvrdma-ctl --timeout=1 --bare --columns="$2" list "$1" 2>/dev/null \
@@ -17,31 +22,34 @@ _pvrdma_ctl_argument() {
     PORT) _pvrdma_ctl_names Port name ;;
     HOST) _pvrdma_ctl_names Host name ;;
     DOMAIN) virsh list --all --name 2>/dev/null ;;
-    PROTOCOL) echo protocol=nvme ;;
+    PROTOCOL) _pvrdma_ctl_say protocol=nvme ;;
     GID) _pvrdma_ctl_names Native_Endpoint gid ;;
     VLAN) _pvrdma_ctl_names Native_Endpoint vlan ;;
     GROUP) _pvrdma_ctl_names Port_Group name ;;
     UPLINK) _pvrdma_ctl_names Uplink_Definition name ;;
-    OPTION) echo name= port= gid-index= priority= traffic-class= \
-                 service-level= address= bypass-ipsec= ;;
-    POLICY) echo path={auto,memcpy,hca,tcp} protect-traffic={true,false} ;;
+    OPTION)
+        _pvrdma_ctl_say name= port= gid-index= priority= traffic-class= \
+            service-level= address= bypass-ipsec= ;;
+    POLICY)
+        _pvrdma_ctl_say path={auto,memcpy,hca,tcp} \
+            protect-traffic={true,false} ;;
     FILE) compgen -f -- "${COMP_WORDS[COMP_CWORD]}" ;;
     KEY)
-        echo host portgroup vlan path peers ip mac companion hw-version ids \
-            protocol trust direct-group hca socket-owner calls-per-second \
-            native-listen doorbells max-pause max-rate dhcp fail-fast \
-            max-{sessions,qp,cq,mr,pinned,shm,channels} ;;
+        _pvrdma_ctl_say host portgroup vlan path peers ip mac companion ids \
+            hw-version protocol trust direct-group hca socket-owner dhcp \
+            calls-per-second native-listen doorbells fail-fast \
+            max-{pause,rate,sessions,qp,cq,mr,pinned,shm,channels} ;;
     SETTING)
         _pvrdma_ctl_names Host name | sed 's/^/host=/'
         _pvrdma_ctl_names Port_Group name | sed 's/^/portgroup=/'
-        echo path={auto,memcpy,hca,tcp}
-        _pvrdma_ctl_argument KEY | tr ' ' '\n' \
+        _pvrdma_ctl_say path={auto,memcpy,hca,tcp}
+        _pvrdma_ctl_argument KEY \
             | sed -E '/^(host|portgroup|path)$/d; s/$/=/' ;;
     TABLE)
-        echo Global Switch Port Port_Binding Port_Gid Host Host_Private \
-            Uplink Translation Live_Path Gateway_Path Native_Endpoint \
-            Connection SSL RBAC_Role RBAC_Permission Port_Group \
-            Uplink_Definition ;;
+        _pvrdma_ctl_say Global Switch Port Port_Binding Port_Gid Host \
+            Host_Private Uplink Translation Live_Path Gateway_Path \
+            Native_Endpoint Connection SSL RBAC_Role RBAC_Permission \
+            Port_Group Uplink_Definition ;;
     RECORD) _pvrdma_ctl_names "$2" name ;;
     esac
 }
@@ -54,13 +62,14 @@ _pvrdma_ctl_join() {
     --switch) _pvrdma_ctl_argument SWITCH ;;
     --private-key | --certificate | --ca-cert) _pvrdma_ctl_argument FILE ;;
     host-join | --name | --ip | --timeout) ;;
-    *) echo --{switch,name,ip,timeout,dry-run} \
+    *) _pvrdma_ctl_say --{switch,name,ip,timeout,dry-run} \
             --{private-key,certificate,ca-cert} ;;
     esac
 }
 
 _pvrdma_ctl() {
     local current=${COMP_WORDS[COMP_CWORD]} command='' table='' i n=0 words=''
+    local word
     local -a what
     COMPREPLY=()
     # The command that the cursor is in, and how many words follow it.
@@ -91,7 +100,7 @@ $(pvrdma-ctl --commands 2>/dev/null | sed 's/,.*//' \
     elif [ "$command" = host-join ]; then
         words=$(_pvrdma_ctl_join)
     elif [ "$command" = host-leave ]; then
-        words='--end-traffic --force --timeout --dry-run'
+        words=$(_pvrdma_ctl_say --end-traffic --force --timeout --dry-run)
     else
         read -ra what < <(pvrdma-ctl --commands 2>/dev/null \
             | awk -F, -v c="$command" '$2 == c { print $3 }')
@@ -101,7 +110,7 @@ $(pvrdma-ctl --commands 2>/dev/null | sed 's/,.*//' \
             [*+]*) n=0 ;;
             esac
             if [ "$n" = 0 ]; then
-                words="$words $(_pvrdma_ctl_argument "${i#[?*+!]}" "$table")"
+                words+=$'\n'$(_pvrdma_ctl_argument "${i#[?*+!]}" "$table")
                 case $i in
                 '?'*) ;;
                 *) break ;;
@@ -111,7 +120,13 @@ $(pvrdma-ctl --commands 2>/dev/null | sed 's/,.*//' \
             fi
         done
     fi
-    mapfile -t COMPREPLY < <(compgen -W "$words" -- "$current")
+    # Others choose names, and compgen -W would expand them.
+    while IFS= read -r word; do
+        if [ -n "$word" ] && [[ $word = "$current"* ]]; then
+            [[ $word != *[!-[:alnum:]+,./:=_]* ]] || printf -v word %q "$word"
+            COMPREPLY+=("$word")
+        fi
+    done <<<"$words"
 }
 
 complete -F _pvrdma_ctl pvrdma-ctl

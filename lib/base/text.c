@@ -127,3 +127,32 @@ text_copy(char *out, const char *s, size_t size)
     out[length] = '\0';
     text_trim(out);
 }
+
+/* Returns 'word' as one word of a POSIX shell: itself, or a quoted copy in the
+ * 'size' >= 3 bytes at 'out'.  Four bytes for each of its own, and three more,
+ * are enough.  A copy that is cut short still has its closing quote. */
+const char *
+text_quote(char *out, size_t size, const char *word)
+{
+    static const char plain[] = "abcdefghijklmnopqrstuvwxyz0123456789"
+                                "ABCDEFGHIJKLMNOPQRSTUVWXYZ+,-./:=_";
+    static const char apostrophe[] = "'\\''";
+    size_t n = 0;
+
+    if (word[0] && !word[strspn(word, plain)]) {
+        return word;
+    }
+    out[n++] = '\'';
+    for (const char *p = word; *p; p++) {
+        size_t length = *p == '\'' ? sizeof apostrophe - 1 : 1;
+
+        if (n + length + 2 > size) {
+            break;
+        }
+        memcpy(&out[n], *p == '\'' ? apostrophe : p, length);
+        n += length;
+    }
+    out[n++] = '\'';
+    out[n] = '\0';
+    return out;
+}

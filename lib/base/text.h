@@ -32,5 +32,10 @@ enum text_mode {
 size_t text_escape(char *out, size_t size, const char *, enum text_mode);
 void text_trim(char *);
 void text_copy(char *out, const char *, size_t size);
+const char *text_quote(char *out, size_t size, const char *word);
+
+/* 'WORD' as a command that is printed must have it.  The result lasts until
+ * the end of the block. */
+#define SHELL_WORD(WORD) text_quote((char[512]) { 0 }, 512, WORD)
 
 #endif /* base/text.h */

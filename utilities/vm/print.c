@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/text.h"
 #include "frontend/vm/carrier/carrier.h"
 #include "tool/tool.h"
 #include "vm/listener.h"
@@ -300,21 +301,13 @@ print_expander(const struct print_vm *vm, print_option_func *print, void *aux)
 static void
 print_shell_option(void *separatorp_, const char *option, char *value)
 {
-    static const char plain[] = "abcdefghijklmnopqrstuvwxyz0123456789"
-                                "ABCDEFGHIJKLMNOPQRSTUVWXYZ,.:=/_-";
-    const char *quote = value[strspn(value, plain)] ? "'" : "";
     const char **separatorp = separatorp_;
+    char *room = xasprintf("%*s", (int) (4 * strlen(value) + 3), "");
 
-    printf("%s%s %s", *separatorp, option, quote);
+    printf("%s%s %s", *separatorp, option,
+           text_quote(room, strlen(room), value));
     *separatorp = " ";
-    for (const char *p = value; *p; p++) {
-        if (*p == '\'') {
-            fputs("'\\''", stdout);
-        } else {
-            putchar(*p);
-        }
-    }
-    fputs(quote, stdout);
+    free(room);
     free(value);
 }
 

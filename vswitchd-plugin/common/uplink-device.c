@@ -11,6 +11,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/text.h"
 #include "common/uplink-options.h"
 #include "svec.h"
 #include "util.h"
@@ -112,7 +113,7 @@ uplink_device_find(const char *uplink, struct uplink_options *options)
                           "options:device=%s)", uplink, list,
                           options->has_address
                           ? ", and none has options:address yet" : "",
-                          uplink, names.names[0]);
+                          SHELL_WORD(uplink), SHELL_WORD(names.names[0]));
         free(list);
     }
     svec_destroy(&names);

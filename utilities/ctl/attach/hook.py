@@ -9,6 +9,7 @@ for the hook, so the hook must not call libvirt.
 
 "restore" precedes the "prepare" of a saved VM.  Its output would replace the
 domain's XML, so it has none."""
+import shlex
 import sys
 import syslog
 from pathlib import Path
@@ -35,6 +36,7 @@ def main(bindir: Path, operation: str, timeout_s: float,
             return 0
         uuid = xmltree.get(domain, 'uuid')
         name = xmltree.get(domain, 'name')
+        attach = shlex.join(['pvrdma-ctl', 'vm-attach', own.switch, name])
         device = Device(bindir, own.port, own.socket, uuid)
         if operation == 'release':
             device.stop()
@@ -43,15 +45,13 @@ def main(bindir: Path, operation: str, timeout_s: float,
         elif own.domain == uuid:
             if has_lost_nic(domain):
                 warn(f'domain {name} has lost its vmxnet3, so the guest gets '
-                     f'no RDMA; repeat "pvrdma-ctl vm-attach {own.switch} '
-                     f'{name}", and start the domain again')
+                     f'no RDMA; repeat "{attach}", and start the domain again')
             device.start(timeout_s)
             await_database(database_timeout_s)
         else:
             raise Error(f'domain {name} is a copy of the domain that has port '
                         f'{own.port}; give it a port of its own with '
-                        f'"pvrdma-ctl vm-attach {own.switch} {name} ip=...", '
-                        'or none with vm-detach')
+                        f'"{attach} ip=...", or none with vm-detach')
     except (Error, OSError) as error:
         complain('ovs-pvrdma', str(error))
         return 1

@@ -20,6 +20,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "base/text.h"
 #include "common/host-keys.h"
 #include "common/ovs-compat.h"
 #include "daemon.h"
@@ -418,7 +419,7 @@ pvctl_local_init(const struct pvctl_local *local)
         problem = xasprintf("the server has the database from another file "
                             "than %s: leave --file out, or first give "
                             "\"ovs-appctl -t %s ovsdb-server/remove-db "
-                            DATABASE"\"", file, local->server);
+                            DATABASE"\"", file, SHELL_WORD(local->server));
     } else if (!problem && !served) {
         problem = serve_file(socket, file, local->schema);
     }

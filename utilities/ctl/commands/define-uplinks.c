@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/text.h"
 #include "common/roce-options.h"
 #include "common/uplink-options.h"
 #include "common/value.h"
@@ -117,7 +118,8 @@ cmd_uplink_add(struct ctl_context *ctx)
     }
     if (!pvctl_is_member(sw, host)) {
         ctl_error(ctx, "switch %s has no host %s; \"switch-add-host %s %s\" "
-                  "adds it", sw->name, host, sw->name, host);
+                  "adds it", sw->name, host, SHELL_WORD(sw->name),
+                  SHELL_WORD(host));
         return;
     }
     if (settings_init(&s, ctx, sw->name, 4)

@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/text.h"
 #include "common/port-options.h"
 #include "common/value.h"
 #include "ctl/db/hostnames.h"
@@ -165,7 +166,8 @@ change_hosts(struct ctl_context *ctx, bool add)
             if (!sset_find_and_delete(&hosts, host)
                 && !has_flag(ctx, "--if-exists")) {
                 ctl_error(ctx, "switch %s has no host %s; \"definition-list "
-                          "%s\" shows its hosts", sw->name, host, sw->name);
+                          "%s\" shows its hosts", sw->name, host,
+                          SHELL_WORD(sw->name));
             }
         } else if (settings_check_name(ctx, "a host", host)
                    && !sset_add(&hosts, host)
@@ -377,7 +379,7 @@ cmd_portgroup_del(struct ctl_context *ctx)
             ctl_error(ctx, "port group %s has ports, such as %s; delete them, "
                       "or give them another group (port-set %s %s "
                       "portgroup=GROUP)", group->name, port->name,
-                      port->switch_, port->name);
+                      SHELL_WORD(port->switch_), SHELL_WORD(port->name));
             return;
         }
     }
@@ -500,7 +502,7 @@ get_port(struct ctl_context *ctx, int *nextp)
     if (!port && !has_flag(ctx, "--if-exists")
         && pvctl_check_switch(ctx, switch_)) {
         ctl_error(ctx, "switch %s has no port %s; \"port-list %s\" shows what "
-                  "it has", switch_, name, switch_);
+                  "it has", switch_, name, SHELL_WORD(switch_));
     }
     return port;
 }
@@ -529,7 +531,8 @@ unset_port(struct ctl_context *ctx, const struct pvrec_port *port,
         if (port->n_allowed_peers && !inherit_owns_peers(port)) {
             ctl_error(ctx, "port %s would lose its group's peers and reach "
                       "everybody; give it its own first (port-set %s %s "
-                      "peers=...)", port->name, port->switch_, port->name);
+                      "peers=...)", port->name, SHELL_WORD(port->switch_),
+                      SHELL_WORD(port->name));
         } else if (port->port_group) {
             pvrec_port_set_port_group(port, NULL);
         }

@@ -12,6 +12,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/text.h"
 #include "common/pod-name.h"
 #include "common/gateway-keys.h"
 #include "common/value.h"
@@ -226,7 +227,8 @@ cmd_switch_del(struct ctl_context *ctx)
                   "make it anew: delete %s there (ovs-vsctl %s %s), or give "
                   "--force", name, host,
                   added ? "those that were made by hand" : "the bridge",
-                  added ? "del-port" : "del-br", added ? "PORT" : name);
+                  added ? "del-port" : "del-br",
+                  added ? "PORT" : SHELL_WORD(name));
         return;
     }
     delete_switch_rows(ctx, name);
@@ -289,14 +291,15 @@ cmd_port_del(struct ctl_context *ctx)
         if (!has_option(ctx, "--if-exists")
             && pvctl_check_switch(ctx, switch_)) {
             ctl_error(ctx, "switch %s has no port %s; \"port-list %s\" shows "
-                      "what it has", switch_, name, switch_);
+                      "what it has", switch_, name, SHELL_WORD(switch_));
         }
         return;
     }
     if (host && !has_option(ctx, "--force")) {
         ctl_error(ctx, "port %s is on host %s, whose agent would make it "
                   "anew: delete it there (ovs-vsctl del-port %s %s), or give "
-                  "--force", name, host, switch_, name);
+                  "--force", name, host, SHELL_WORD(switch_),
+                  SHELL_WORD(name));
         return;
     }
     pvctl_port_delete(port);

@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/text.h"
 #include "bitmap.h"
 #include "common/value.h"
 #include "openvswitch/dynamic-string.h"
@@ -324,7 +325,8 @@ pvctl_check_switch(struct ctl_context *ctx, const char *name)
         ds_put_format(&names, " %s", sw->name);
     }
     ctl_error(ctx, "no switch %s; there %s%s.  \"switch-add %s\" makes it",
-              name, names.length ? "are:" : "is none", ds_cstr(&names), name);
+              name, names.length ? "are:" : "is none", ds_cstr(&names),
+              SHELL_WORD(name));
     ds_destroy(&names);
     return false;
 }

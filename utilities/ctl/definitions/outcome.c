@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/text.h"
 #include "common/definition.h"
 #include "common/escape.h"
 #include "common/roce-options.h"
@@ -140,8 +141,8 @@ check_host(struct outcome *o, const struct pvrec_switch *sw, const char *name)
     o->state = "failed";
     if (!pvctl_is_member(sw, o->host)) {
         ds_put_format(&o->detail, "host %s was not added to the switch "
-                      "(pvrdma-ctl switch-add-host %s %s)", o->host, sw->name,
-                      o->host);
+                      "(pvrdma-ctl switch-add-host %s %s)", o->host,
+                      SHELL_WORD(sw->name), SHELL_WORD(o->host));
     } else if (!host) {
         ds_put_format(&o->detail, "no agent has reported as host %s; check "
                       "external_ids:system-id and pvrdma-remote there",
@@ -275,7 +276,8 @@ describe_port(struct outcome *o, const struct pvrec_switch *sw,
     if (!host) {
         o->state = "pending";
         ds_put_format(&o->detail, "it has no host (pvrdma-ctl port-set %s %s "
-                      "host=HOST)", sw->name, port->name);
+                      "host=HOST)", SHELL_WORD(sw->name),
+                      SHELL_WORD(port->name));
     } else if (check_host(o, sw, port->name)) {
         check_binding(o, port);
     }

@@ -13,6 +13,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/text.h"
 #include "openvswitch/dynamic-string.h"
 #include "util.h"
 
@@ -51,7 +52,7 @@ doctor_check_code(struct doctor *doctor, const char *port, long long int pid)
     if (file) {
         char *remedy = xasprintf("\"systemctl reload pvrdma-vm@%s\", or "
                                  "SIGUSR2 to its pvrdma-vm; a restart would "
-                                 "cost the VM its device", port);
+                                 "cost the VM its device", SHELL_WORD(port));
 
         doctor_report(doctor, DOCTOR_WARN, "vm", remedy,
                       "%s: the device runs an old %s, which has been replaced",

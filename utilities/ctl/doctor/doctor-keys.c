@@ -19,6 +19,7 @@
 #include <openssl/x509v3.h>
 #endif
 
+#include "base/text.h"
 #include "common/expiry.h"
 #include "common/host-keys.h"
 #include "ctl/base/probe.h"
@@ -204,7 +205,8 @@ report_ovn(struct doctor *doctor)
         "Open_vSwitch . external_ids:" HOST_KEYS_PRIVATE_KEY "=%s "
         "external_ids:" HOST_KEYS_CERTIFICATE "=%s external_ids:"
         HOST_KEYS_CA_CERT "=%s\", and restart ovn-controller",
-        keys->private_key, keys->certificate, keys->ca_cert);
+        SHELL_WORD(keys->private_key), SHELL_WORD(keys->certificate),
+        SHELL_WORD(keys->ca_cert));
 
     doctor_report(doctor, DOCTOR_WARN, "keys", remedy,
                   "this cluster's keys are in table SSL, so ovn-controller "

@@ -17,6 +17,7 @@
 #include <unistd.h>
 
 #include "base/selinux.h"
+#include "base/text.h"
 #include "common/port-options.h"
 #include "ctl/base/probe.h"
 #include "dirs.h"
@@ -89,14 +90,17 @@ format_separation(const char *bridge, const char *name, bool is_defined)
     char *own = (is_defined
                  ? xasprintf("\"pvrdma-ctl port-set %s %s vlan=VLAN\", or "
                              "\"pvrdma-ctl port-set %s %s peers=PORT,...\"",
-                             bridge, name, bridge, name)
+                             SHELL_WORD(bridge), SHELL_WORD(name),
+                             SHELL_WORD(bridge), SHELL_WORD(name))
                  : xasprintf("\"ovs-vsctl set Port %s tag=VLAN\", or "
                              "\"ovs-vsctl set Interface %s other_config:"
-                             "pvrdma-allowed-peers=PORT,...\"", name, name));
+                             "pvrdma-allowed-peers=PORT,...\"",
+                             SHELL_WORD(name), SHELL_WORD(name)));
     char *all = xasprintf("%s, or, if all tenants may reach each other, "
                           "\"ovs-vsctl set Bridge %s other_config:"
                           "pvrdma-bypass-ovn=true\"; see "
-                          "Documentation/howto/ovn.rst", own, bridge);
+                          "Documentation/howto/ovn.rst", own,
+                          SHELL_WORD(bridge));
 
     free(own);
     return all;

@@ -10,6 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/text.h"
 #include "common/ovs-compat.h"
 #include "ctl/base/probe.h"
 #include "ctl/doctor/doctor.h"
@@ -283,8 +284,8 @@ check_flow(struct doctor *doctor, const struct json *port, int kind,
         *nicp = find_output(trace);
     } else if (trace) {
         char *remedy = xasprintf("add flows for both directions; see "
-                                 "\"ovs-appctl ofproto/trace %s %s\"", bridge,
-                                 flow);
+                                 "\"ovs-appctl ofproto/trace %s %s\"",
+                                 SHELL_WORD(bridge), SHELL_WORD(flow));
 
         doctor_report(doctor, DOCTOR_WARN, "roce", remedy, "%s: the OpenFlow "
                       "rules of bridge %s drop the %s %s its tap", name,

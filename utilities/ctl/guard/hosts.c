@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "agent/cluster/claims.h"
+#include "base/text.h"
 #include "ctl/db/pvctl.h"
 #include "ctl/guard/change.h"
 #include "util.h"
@@ -78,7 +79,8 @@ check_ports(struct change *c)
         change_warn(c, "port%s %s: host %s was not added to switch %s, so no "
                     "agent creates the port%s there; correct the name, or run "
                     "\"switch-add-host %s %s\"", plural, list, node->name,
-                    c->new->name, plural, c->new->name, node->name);
+                    c->new->name, plural, SHELL_WORD(c->new->name),
+                    SHELL_WORD(node->name));
         free(list);
         sset_destroy(ports);
     }
@@ -99,7 +101,7 @@ check_uplinks(struct change *c)
             change_warn(c, "uplink %s: switch %s has no host %s, so no agent "
                         "creates the uplink; correct the name, or run "
                         "\"switch-add-host %s %s\"", u->name, u->switch_,
-                        u->host, u->switch_, u->host);
+                        u->host, SHELL_WORD(u->switch_), SHELL_WORD(u->host));
         }
     }
 }

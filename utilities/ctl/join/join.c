@@ -16,6 +16,7 @@
 #include <unistd.h>
 
 #include "agent/config/host-config.h"
+#include "base/text.h"
 #include "common/host-keys.h"
 #include "common/value.h"
 #include "ctl/base/pvctl-options.h"
@@ -170,7 +171,7 @@ choose_name(struct join *j)
                   "OVN may use too; leave the option out, or rename the host "
                   "first (ovs-vsctl set Open_vSwitch . external_ids:"
                   "system-id=%s, and write the name to %s)", wanted, own,
-                  wanted, path);
+                  SHELL_WORD(wanted), path);
     }
     j->name = own[0] ? xstrdup(own) : nullable_xstrdup(wanted);
     if (!j->name && pvctl_options.certificate) {
@@ -301,12 +302,12 @@ check_rivals(struct join *j)
                       "none), or run \"pvrdma-ctl host-del %s\" on a server "
                       "if that host is gone", name,
                       probe_get_string(row, "hostname"), ip[0] ? " at " : "",
-                      ip, name);
+                      ip, SHELL_WORD(name));
         } else if (has_ip && !has_name) {
             ctl_fatal("the address %s belongs to the host %s; give another "
                       "with --ip, or run \"pvrdma-ctl host-del %s\" on a "
                       "server if that is an earlier name of this host", ip,
-                      name, name);
+                      name, SHELL_WORD(name));
         }
         j->had_row = j->had_row || has_name;
     }
@@ -519,7 +520,7 @@ warn_of_own_ports(const struct join *j)
         ovs_error(0, "warning: this host's own database defines %s; those "
                   "ports stay as they are until the cluster defines them too "
                   "(port-add).  \"pvrdma-ctl --db=unix:%s/db.sock export\" "
-                  "prints their settings", list, ovs_rundir());
+                  "prints their settings", list, SHELL_WORD(ovs_rundir()));
         free(list);
     }
     sset_destroy(&ports);
@@ -561,7 +562,7 @@ print_result(const struct join *j, const char *verb)
             } else {
                 join_say("Switch %s is new.  If that name is a mistake, "
                          "\"pvrdma-ctl switch-del %s\" deletes it.", name,
-                         name);
+                         SHELL_WORD(name));
             }
         }
     }

@@ -27,6 +27,7 @@
 #include "agent/config/host-config.h"
 #include "agent/config/state-writer.h"
 #include "agent/util/ticket.h"
+#include "base/text.h"
 #include "common/heartbeat.h"
 #include "openvswitch/poll-loop.h"
 #include "openvswitch/vlog.h"
@@ -640,7 +641,7 @@ cluster_withdraw(void)
     }
     if (status != TXN_SUCCESS && status != TXN_UNCHANGED) {
         VLOG_WARN("this host's rows are still in the cluster database "
-                  "(pvrdma-ctl host-del %s)", own_name);
+                  "(pvrdma-ctl host-del %s)", SHELL_WORD(own_name));
     }
 }
 

@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "agent/cluster/claims.h"
+#include "base/text.h"
 #include "common/definition.h"
 #include "common/port-options.h"
 #include "common/roce-options.h"
@@ -134,7 +135,8 @@ add_port(const struct pvrec_port *row, const struct shash *groups)
     if (row->port_group && !group) {
         d->failure = xasprintf("its port group %s does not exist (pvrdma-ctl "
                                "portgroup-add %s %s)", row->port_group,
-                               row->switch_, row->port_group);
+                               SHELL_WORD(row->switch_),
+                               SHELL_WORD(row->port_group));
     } else {
         d->failure = port_name_check(d->name);
     }

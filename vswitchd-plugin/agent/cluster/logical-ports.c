@@ -11,6 +11,7 @@
 
 #include "agent/cluster/claims.h"
 #include "agent/config/policy.h"
+#include "base/text.h"
 #include "common/setting.h"
 #include "openvswitch/shash.h"
 #include "openvswitch/vlog.h"
@@ -76,7 +77,7 @@ is_operators(const char *created_by, const char *table, const char *name,
     if (created_by[0] && decides) {
         VLOG_WARN_RL(&rl, "%s %s: settings that host %s made are ignored "
                      "(what pvrdma-ctl set %s %s sets is an operator's)",
-                     table, name, created_by, table, name);
+                     table, name, created_by, table, SHELL_WORD(name));
     }
     return !created_by[0];
 }
@@ -274,13 +275,14 @@ check_vlan(const struct logical_port *lp, const char *name, uint16_t vlan)
     }
     char *is = vlan ? xasprintf("its tag is %u", vlan)
                     : xstrdup("it has no tag");
-    char *remedy = lp->vlan ? xasprintf("ovs-vsctl set Port %s tag=%d", name,
-                                        lp->vlan)
-                            : xasprintf("ovs-vsctl clear Port %s tag", name);
+    char *remedy = lp->vlan ? xasprintf("ovs-vsctl set Port %s tag=%d",
+                                        SHELL_WORD(name), lp->vlan)
+                            : xasprintf("ovs-vsctl clear Port %s tag",
+                                        SHELL_WORD(name));
     char *s = xasprintf("the cluster has port %s in VLAN %d, but here %s: "
                         "change that (%s), or the cluster (pvrdma-ctl set "
-                        "Port %s vlan=%u)", name, lp->vlan, is, remedy, name,
-                        vlan);
+                        "Port %s vlan=%u)", name, lp->vlan, is, remedy,
+                        SHELL_WORD(name), vlan);
 
     free(is);
     free(remedy);
@@ -305,8 +307,8 @@ logical_port_check(const struct logical_port *lp, const char *name,
             problem = xasprintf("the cluster allows port %s only the gids "
                                 "%s, but here it has %s: change that, or "
                                 "allow it (pvrdma-ctl add Port %s "
-                                "allowed_gids '\"%s\"')", name, allowed,
-                                gid, name, gid);
+                                "allowed_gids '\"%s\"')", name, allowed, gid,
+                                SHELL_WORD(name), gid);
             free(allowed);
         }
     }

@@ -11,6 +11,7 @@
 #include "agent/cluster/definitions.h"
 #include "agent/cluster/logical-ports.h"
 #include "agent/cluster/undone.h"
+#include "base/text.h"
 #include "common/definition.h"
 #include "common/setting.h"
 #include "hash.h"
@@ -225,7 +226,7 @@ sync_bridge(struct pass *p, const char *name)
         report(p, "failed", name, NULL, xasprintf(
             "host %s has a port named %s, so it cannot have such a bridge; "
             "delete the port there (ovs-vsctl del-port %s)",
-            p->definitions->host, name, name));
+            p->definitions->host, name, SHELL_WORD(name)));
         return;
     }
     if (!br) {
@@ -489,7 +490,7 @@ find_obstacle(const struct pass *p, const struct definition *d)
         return xasprintf("host %s has a %s that was made by hand, on bridge "
                          "%s; delete it there (ovs-vsctl del-port %s), or "
                          "choose another name", host, d->name,
-                         old->bridge->name, old->port->name);
+                         old->bridge->name, SHELL_WORD(old->port->name));
     }
     return NULL;
 }

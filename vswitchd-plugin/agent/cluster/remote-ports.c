@@ -20,6 +20,7 @@
 #include "agent/cluster/remote-uplinks.h"
 #include "agent/cluster/reported-hosts.h"
 #include "agent/config/policy.h"
+#include "base/text.h"
 #include "common/gateway-keys.h"
 #include "hash.h"
 #include "openvswitch/shash.h"
@@ -356,7 +357,7 @@ decide_turn(struct contest *c, const char *key, const struct logical_port *lp,
         shash_add(&losses, key, xasprintf(
             "port %s may not be on host %s: remove it here, or add the host "
             "(pvrdma-ctl add Port %s hosts %s)", own->port, own_name,
-            own->port, own_name));
+            SHELL_WORD(own->port), SHELL_WORD(own_name)));
     }
 }
 
@@ -392,7 +393,7 @@ decide_contest(struct contest *c, const char *key,
             own_drained ? ", this host is drained" : "",
             smap_get(&c->holder->options, "defined") ? ""
                                                      : "remove it there, or ",
-            c->holder->port, own_name));
+            SHELL_WORD(c->holder->port), SHELL_WORD(own_name)));
     }
     for (size_t i = 0; c->n > 1 && i < c->n; i++) {
         add_contender(claims[i].host, own_name, own_binding);

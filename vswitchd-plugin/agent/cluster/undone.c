@@ -9,15 +9,13 @@
 #include <string.h>
 
 #include "agent/cluster/definitions.h"
+#include "base/text.h"
 #include "common/roce-options.h"
 #include "openvswitch/dynamic-string.h"
 #include "openvswitch/shash.h"
 #include "simap.h"
 #include "util.h"
 #include "vswitch-idl.h"
-
-#define PLAIN "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ" \
-    "0123456789+,-./:=_"
 
 struct undone {
     unsigned int hash;          /* Of the definition that was put back. */
@@ -43,14 +41,7 @@ undone_destroy(struct undone *u)
 static void
 put_word(struct ds *ds, const char *before, const char *word)
 {
-    const char *quote = word[strspn(word, PLAIN)] ? "'" : "";
-
-    ds_put_format(ds, "%s%s", before, quote);
-    for (; *word; word++) {
-        ds_put_cstr(ds, *word == '\'' ? "'\\'" : "");
-        ds_put_char(ds, *word);
-    }
-    ds_put_cstr(ds, quote);
+    ds_put_format(ds, "%s%s", before, SHELL_WORD(word));
 }
 
 /* Appends the settings of 'typed' that differ from those of 'defined'. */

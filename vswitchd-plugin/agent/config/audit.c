@@ -9,6 +9,7 @@
 
 #include "agent/config/complaints.h"
 #include "agent/config/ovn.h"
+#include "base/text.h"
 #include "common/definition.h"
 #include "common/roce-options.h"
 #include "common/setting.h"
@@ -197,7 +198,8 @@ audit_iface_id(const struct ovsrec_bridge *br,
             "Interface %s has the iface-id of %s, and OVN binds only one of "
             "them, so a VM can lose its Ethernet: remove the copy (ovs-vsctl "
             "remove Interface %s external_ids iface-id); options:companion "
-            "ties a port to a tap", iface->name, other->name, iface->name));
+            "ties a port to a tap", iface->name, other->name,
+            SHELL_WORD(iface->name)));
     }
 }
 

@@ -13,6 +13,7 @@
 #include "agent/config/host-backup.h"
 #include "agent/config/last-good.h"
 #include "agent/uplink/uplinks.h"
+#include "base/text.h"
 #include "common/definition.h"
 #include "common/value.h"
 #include "ovsdb-idl.h"
@@ -198,7 +199,8 @@ follow_companion(const struct ovsrec_bridge *br, const char *name,
             if (iface->admin_state && !strcmp(iface->admin_state, "down")) {
                 set_problem(config, xasprintf(
                     "its companion %s is administratively down (ovs-ofctl "
-                    "mod-port %s %s up)", name, br->name, name));
+                    "mod-port %s %s up)", name, SHELL_WORD(br->name),
+                    SHELL_WORD(name)));
             }
             return iface;
         }
@@ -257,7 +259,7 @@ port_config_create(const struct ovsrec_open_vswitch *ovs,
         set_problem(config, xasprintf(
             "a pvrdma port is on one VLAN: clear trunks and vlan_mode "
             "(ovs-vsctl clear Port %s trunks vlan_mode) and set its tag",
-            port->name));
+            SHELL_WORD(port->name)));
     }
     if (port->n_interfaces > 1) {
         set_problem(config, xasprintf("a pvrdma port cannot be in a bond: "
@@ -266,8 +268,9 @@ port_config_create(const struct ovsrec_open_vswitch *ovs,
     }
     if (iface->admin_state && !strcmp(iface->admin_state, "down")) {
         set_problem(config, xasprintf("administratively down (ovs-ofctl "
-                                      "mod-port %s %s up)", br->name,
-                                      iface->name));
+                                      "mod-port %s %s up)",
+                                      SHELL_WORD(br->name),
+                                      SHELL_WORD(iface->name)));
     }
     return config;
 }
@@ -317,8 +320,8 @@ make_uplink_config(const struct ovsrec_open_vswitch *ovs OVS_UNUSED,
                                     "a port of its own, not %s", port->name);
     } else if (iface->admin_state && !strcmp(iface->admin_state, "down")) {
         config->problem = xasprintf("administratively down (ovs-ofctl "
-                                    "mod-port %s %s up)", br->name,
-                                    iface->name);
+                                    "mod-port %s %s up)", SHELL_WORD(br->name),
+                                    SHELL_WORD(iface->name));
     }
     return config;
 }

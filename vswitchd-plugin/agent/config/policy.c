@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/text.h"
 #include "common/peer-list.h"
 #include "common/setting.h"
 #include "common/value.h"
@@ -40,8 +41,8 @@ parse_pin(struct policy *policy, const char *table, const char *record,
     }
     return xasprintf("other_config:pvrdma-path of %s %s must be memcpy, hca "
                      "or tcp, not \"%s\" (ovs-vsctl remove %s %s "
-                     "other_config pvrdma-path lets the rules choose)",
-                     table, record, value, table, record);
+                     "other_config pvrdma-path lets the rules choose)", table,
+                     record, value, table, SHELL_WORD(record));
 }
 
 /* Makes 'value' the allowed peers.  A wrong item admits nobody;
@@ -90,7 +91,7 @@ policy_init(struct policy *policy, const char *interface,
                          "or listed, not \"%s\" (ovs-vsctl remove Bridge %s "
                          "other_config pvrdma-native admits those that "
                          "\"pvrdma-ctl native-list\" shows)", bridge, native,
-                         bridge);
+                         SHELL_WORD(bridge));
     }
     return own ? parse_pin(policy, "Interface", interface, own)
            : general ? parse_pin(policy, "Bridge", bridge, general) : NULL;

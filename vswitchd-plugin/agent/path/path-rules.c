@@ -15,6 +15,8 @@
 #include "common/peer-list.h"
 #include "common/port-options.h"
 #include "common/value.h"
+#include "openvswitch/dynamic-string.h"
+#include "openvswitch/json.h"
 #include "util.h"
 
 /* Least hardware versions: for a port at all, and for native endpoints. */
@@ -118,10 +120,10 @@ set_command(const struct path_port *port, bool option)
 
     if (port->defined) {
         snprintf(c.text, sizeof c.text, "pvrdma-ctl port-set %s %s ",
-                 port->bridge, port->name);
+                 SHELL_WORD(port->bridge), SHELL_WORD(port->name));
     } else {
         snprintf(c.text, sizeof c.text, "ovs-vsctl set %s %s %s",
-                 option ? "Interface" : "Port", port->name,
+                 option ? "Interface" : "Port", SHELL_WORD(port->name),
                  option ? "options:" : "");
     }
     return c;
@@ -181,8 +183,8 @@ rule_destination_known(struct path_query *q, struct path_decision *d)
                       "gid %s is a native endpoint on VLAN %u, %s is on VLAN "
                       "%u: change the port's tag, or admit the endpoint there "
                       "(pvrdma-ctl native-add %s %s %u)", q->gid_string,
-                      other->vlan, q->src->name, q->src->vlan, q->src->bridge,
-                      q->gid_string, q->src->vlan);
+                      other->vlan, q->src->name, q->src->vlan,
+                      SHELL_WORD(q->src->bridge), q->gid_string, q->src->vlan);
     }
     if (q->view && q->view->is_partial && q->view->is_partial()) {
         return refuse(q, d, PORT_ANSWER_WAITING, "no port has this GID yet",
@@ -285,11 +287,16 @@ refuse_peer(struct path_query *q, struct path_decision *d,
                                       .n_gids = 1 });
 
     if (!peer_list_admits(by->cluster_peers, &peer)) {
+        struct ds item = DS_EMPTY_INITIALIZER;
+
+        json_string_escape(whom, &item);
         d->dst = NULL;
-        return refuse(q, d, PORT_ANSWER_REFUSED, guest_reason,
-                      "the cluster's allowed peers of %s do not include %s "
-                      "(pvrdma-ctl add Port %s allowed_peers '\"%s\"')",
-                      by->name, whom, by->name, whom);
+        refuse(q, d, PORT_ANSWER_REFUSED, guest_reason,
+               "the cluster's allowed peers of %s do not include %s "
+               "(pvrdma-ctl add Port %s allowed_peers %s)", by->name, whom,
+               SHELL_WORD(by->name), SHELL_WORD(ds_cstr(&item)));
+        ds_destroy(&item);
+        return true;
     } else if (!peer_list_admits(by->allowed_peers, &peer)) {
         d->dst = NULL;
         if (is_of_pod(by) && is_of_pod(other)
@@ -302,7 +309,7 @@ refuse_peer(struct path_query *q, struct path_decision *d,
         return refuse(q, d, PORT_ANSWER_REFUSED, guest_reason,
                       "the allowed peers of %s do not include %s (ovs-vsctl "
                       "set Interface %s other_config:pvrdma-allowed-peers="
-                      "...)", by->name, whom, by->name);
+                      "...)", by->name, whom, SHELL_WORD(by->name));
     }
     return false;
 }
@@ -349,7 +356,7 @@ rule_peer_allowed(struct path_query *q, struct path_decision *d)
                       "policy does not allow this peer",
                       "%s and %s are both protected ports (ovs-vsctl set "
                       "Port %s protected=false)", src->name, dst->name,
-                      src->name);
+                      SHELL_WORD(src->name));
     }
     if (refuse_peer(q, d, src, dst) || (dst && refuse_peer(q, d, dst, src))) {
         return true;
@@ -573,7 +580,7 @@ refuse_sourceless(struct path_query *q, struct path_decision *d,
                              "VLAN %d, for which this address is admitted "
                              "too; if both are one array, say so (pvrdma-ctl "
                              "--may-exist native-add %s %s %u wire-vlan=%d)",
-                             sources->shunned_vlan, src->bridge,
+                             sources->shunned_vlan, SHELL_WORD(src->bridge),
                              format_address(q->gid).text, src->vlan,
                              sources->shunned_vlan);
     }
@@ -732,7 +739,10 @@ refuse_pin(struct path_query *q, struct path_decision *d,
 {
     static const char reason[] = "policy demands a path that there is not";
     bool by_switch = !strncmp(by->pinned_by, "Switch ", 7);
+    size_t n = strcspn(by->pinned_by, " ");
+    char table[sizeof "Interface"];
 
+    text_copy(table, by->pinned_by, MIN(n + 1, sizeof table));
     if (by->defined && !strncmp(by->pinned_by, "Interface ", 10)) {
         return refuse(q, d, PORT_ANSWER_REFUSED, reason,
                       "pvrdma-path=%s of %s cannot be: %s (%spath=auto lets "
@@ -741,9 +751,10 @@ refuse_pin(struct path_query *q, struct path_decision *d,
     }
     return refuse(q, d, PORT_ANSWER_REFUSED, reason,
                   "pvrdma-path=%s of %s cannot be: %s (%s remove %s %s "
-                  "pvrdma-path lets the rules choose)",
+                  "%s pvrdma-path lets the rules choose)",
                   port_path_name(by->pin), by->pinned_by, why,
-                  by_switch ? "pvrdma-ctl" : "ovs-vsctl", by->pinned_by,
+                  by_switch ? "pvrdma-ctl" : "ovs-vsctl", SHELL_WORD(table),
+                  SHELL_WORD(&by->pinned_by[n + (by->pinned_by[n] != 0)]),
                   by_switch ? "options" : "other_config");
 }
 

@@ -38,6 +38,7 @@
 #include "agent/uplink/tap-device.h"
 #include "agent/uplink/uplinks.h"
 #include "common/appctl.h"
+#include "common/escape.h"
 #include "common/expiry.h"
 #include "openvswitch/dynamic-string.h"
 #include "openvswitch/shash.h"
@@ -155,26 +156,34 @@ struct page {
     struct ds labels;                   /* Of the samples that come next. */
 };
 
-/* Adds a label to the next samples.  The format has no escape for control
+/* Adds a label to the next samples.  The format has no escape for unsafe
  * characters other than newline, so their bytes become the text \xNN.  So does
  * a backslash before an "x", which keeps different names different. */
 static void
 add_label(struct page *page, const char *name, const char *value)
 {
+    struct ds distinct = DS_EMPTY_INITIALIZER;
     struct ds *ds = &page->labels;
 
+    for (const char *p = value; *p; p++) {
+        if (*p == '\\' && p[1] == 'x') {
+            ds_put_cstr(&distinct, "\\x5c");
+        } else {
+            ds_put_char(&distinct, *p);
+        }
+    }
+
+    char *text = escape_string(ds_cstr(&distinct), TEXT_LINES);
     ds_put_format(ds, "%s%s=\"", ds->length ? "," : "", name);
-    for (const uint8_t *p = (const uint8_t *) value; *p; p++) {
+    for (const char *p = text; *p; p++) {
         if (*p == '\n') {
             ds_put_cstr(ds, "\\n");
-        } else if (*p == 0xc2 && p[1] >= 0x80 && p[1] < 0xa0) {
-            ds_put_format(ds, "\\\\xc2\\\\x%02x", *++p);
-        } else if (*p < ' ' || *p == 0x7f || (*p == '\\' && p[1] == 'x')) {
-            ds_put_format(ds, "\\\\x%02x", *p);
         } else {
             ds_put_format(ds, "%s%c", *p == '"' || *p == '\\' ? "\\" : "", *p);
         }
     }
+    free(text);
+    ds_destroy(&distinct);
     ds_put_char(ds, '"');
 }
 

@@ -17,6 +17,7 @@
 #include <unistd.h>
 
 #include "agent/uplink/link-vlan.h"
+#include "base/text.h"
 #include "openvswitch/compiler.h"
 #include "openvswitch/vlog.h"
 #include "util.h"
@@ -361,8 +362,8 @@ describe_absence(const char *sysfs, const struct uplink_options *options)
     }
     return xasprintf("there is no RDMA device %s: \"rdma link\" shows those "
                      "that there are; \"rdma link add %s type rxe netdev "
-                     "ETH\" makes one of an Ethernet device",
-                     options->device, options->device);
+                     "ETH\" makes one of an Ethernet device", options->device,
+                     SHELL_WORD(options->device));
 }
 
 /* Returns NULL if the device whose directory is 'dir' is a channel adapter,
@@ -395,8 +396,8 @@ describe_down(const struct uplink_options *options, const char *link,
     if (state->netdev[0]) {
         return xasprintf("port %u of %s is %s: is its Ethernet device %s up "
                          "(ip link set %s up), and has it a carrier?",
-                         options->port, options->device, word,
-                         state->netdev, state->netdev);
+                         options->port, options->device, word, state->netdev,
+                         SHELL_WORD(state->netdev));
     }
     return xasprintf("port %u of %s is %s", options->port, options->device,
                      word);

@@ -11,6 +11,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/text.h"
 #include "common/roce-options.h"
 #include "openvswitch/json.h"
 #include "openvswitch/poll-loop.h"
@@ -306,7 +307,7 @@ sync_port(const struct ovsrec_bridge *br, const struct ovsrec_port *port,
         write_settings(tap, port, mtus);
         set_state(tap, ofport > 0, ofport >= 0 ? NULL : xasprintf(
             "the switch refuses the port's tap; see \"ovs-vsctl get Interface "
-            "%s error\"", tap->name));
+            "%s error\"", SHELL_WORD(tap->name)));
     } else if (!tap && time_msec() < claims_end
                && if_nametoindex(port->name)) {
         retry_later();
