@@ -155,7 +155,8 @@ live_binding(struct ctl_context *ctx, const char *switch_, const char *port)
 
     PVREC_PORT_BINDING_FOR_EACH (b, ctx->idl) {
         if (!strcmp(b->switch_, switch_)
-            && (!port || !strcmp(b->port, port))
+            && (port ? !strcmp(b->port, port)
+                : !smap_get(&b->options, GATEWAY_KEY_FOR))
             && pvctl_host_alive(b->host)) {
             const struct pvrec_port *row = pvctl_port_find(switch_, b->port);
 

@@ -263,8 +263,19 @@ cm_handle_listen(struct session *s, const struct port_msg_hdr *hdr,
     }
 }
 
-/* Ports of other switches and VLANs count, so that a program does not take
- * their addresses for the host's.  Refusals tell it as much already. */
+/* Does 'gid' mean a port to 'port'?  Those of other switches and VLANs count,
+ * so that a program does not take their addresses for the host's.  Refusals
+ * tell it as much already. */
+static bool
+is_of_port(const struct port *port, const uint8_t gid[16])
+{
+    const struct path_view *view = registry_get_view();
+    struct path_decision d;
+
+    path_decide(view, &port->path, gid, PORT_QP_RC, &d);
+    return !d.native && path_view_has_port(view, gid, false);
+}
+
 void
 cm_handle_lookup(struct session *s, const struct port_msg_hdr *hdr,
                  int fds[] OVS_UNUSED)
@@ -274,7 +285,7 @@ cm_handle_lookup(struct session *s, const struct port_msg_hdr *hdr,
     struct path_decision d;
 
     path_decide(view, &s->port->path, gid, PORT_QP_RC, &d);
-    session_send_error(s, hdr, path_view_has_port(view, gid) ? EEXIST
+    session_send_error(s, hdr, is_of_port(s->port, gid) ? EEXIST
                                : d.native && port_is_native(s->port) ? EREMOTE
                                : registry_is_resuming() ? ENOBUFS : ENOENT);
 }
@@ -488,7 +499,7 @@ give_back(struct cm_end *end, const struct port_msg_cm *msg, int error)
     port_msg_init(&out.hdr, PORT_MSG_CM, sizeof out, 0);
     out.error = error;
     if (error == EHOSTUNREACH && (asks || (end->session->vm && knows_ports()))
-        && !path_view_has_port(registry_get_view(), msg->peer_gid)) {
+        && !is_of_port(end->session->port, msg->peer_gid)) {
         out.hdr.flags = PORT_CM_NO_PORT;
     }
     cm_tell(end, &out);

@@ -71,7 +71,7 @@ consider(const struct path_view *view, const struct path_native *array,
 
     if (!gid->v2 || gid->raw[0] == 0xfe || gid->vlan == HCA_VLAN_UNKNOWN
         || is_ipv4(gid->raw) != is_ipv4(array->gid)
-        || path_view_has_port(view, gid->raw)
+        || path_view_has_port(view, gid->raw, true)
         || (array->has_wire_vlan && !is_own_vlan)) {
         return;
     }

@@ -155,17 +155,35 @@ rule_source_up(struct path_query *q, struct path_decision *d)
                   q->src->reason ? q->src->reason : "no reason known");
 }
 
+/* Could the wire of 'src' lead to 'port'?  Other tenants' ports may have any
+ * address. */
+static bool
+shares_wire(const struct path_port *src, const struct path_port *port)
+{
+    return port && port->vlan == src->vlan
+           && (port->native_ids || !strcmp(port->bridge, src->bridge));
+}
+
+/* An operator has admitted each native endpoint, so no port replaces one. */
+static void
+find_destination(struct path_query *q, struct path_decision *d)
+{
+    q->native = path_find_native(q);
+    q->dst = q->native ? NULL : path_find_port(q);
+    if (!q->native && q->src->native_any && q->gid[0] != 0xff
+        && !shares_wire(q->src, q->dst)) {
+        q->native = &any_native;
+        q->dst = NULL;
+    }
+    d->native = q->native;
+    d->dst = q->dst;
+}
+
 static bool
 rule_destination_known(struct path_query *q, struct path_decision *d)
 {
     if (!q->dst) {
-        q->dst = d->dst = path_find_port(q);
-    }
-    if (!q->dst) {
-        q->native = d->native = path_find_native(q);
-    }
-    if (!q->dst && !q->native && q->src->native_any && q->gid[0] != 0xff) {
-        q->native = d->native = &any_native;
+        find_destination(q, d);
     }
     if (q->dst) {
         found(q, "gid %s belongs to %s on %s", q->gid_string, q->dst->name,

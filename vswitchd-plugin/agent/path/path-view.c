@@ -75,14 +75,20 @@ path_view_add_native(struct path_view *view, const struct path_native *native)
     hmap_insert(&view->natives, &n->node, hash_bytes(native->gid, 16, 0));
 }
 
-/* Has a port of any switch 'gid'? */
+/* Has a port of any switch 'gid'?  With 'only_native', only those count that
+ * have it on an adapter of this host. */
 bool
-path_view_has_port(const struct path_view *view, const uint8_t gid[16])
+path_view_has_port(const struct path_view *view, const uint8_t gid[16],
+                   bool only_native)
 {
     const struct path_gid *g;
 
     HMAP_FOR_EACH_WITH_HASH (g, node, hash_bytes(gid, 16, 0), &view->gids) {
-        if (!memcmp(g->raw, gid, 16)) {
+        const struct path_port *port = g->port;
+
+        if (!memcmp(g->raw, gid, 16)
+            && (!only_native || (port->native_ids && port->hca_trusted
+                                 && (!port->host || port->host->local)))) {
             return true;
         }
     }

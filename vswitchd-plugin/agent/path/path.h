@@ -181,7 +181,8 @@ const struct path_native *path_view_find_native(const struct path_view *,
                                                 const char *bridge,
                                                 uint16_t vlan,
                                                 const uint8_t gid[16]);
-bool path_view_has_port(const struct path_view *, const uint8_t gid[16]);
+bool path_view_has_port(const struct path_view *, const uint8_t gid[16],
+                        bool only_native);
 void path_view_visit_gids(const struct path_view *, bool with_ports,
                           void (*visit)(void *aux, const uint8_t gid[16]),
                           void *aux);

@@ -82,9 +82,6 @@ takes_roce(const struct path_view *view, const struct path_port *port,
 {
     struct path_decision d;
 
-    if (path_view_has_port(view, gid)) {
-        return false;
-    }
     path_decide(view, port, gid, PORT_QP_RC, &d);
     return d.path == PORT_PATH_ROCE;
 }

@@ -93,6 +93,7 @@ struct port {
     char *conflict;             /* Which other port has one of our GIDs. */
     bool refused;               /* One had when it was looked last, maybe by an
                                  * earlier agent. */
+    bool has_gids;              /* No other port had one of them last time. */
     bool forgetful;             /* What is to be remembered was not written. */
     char *loss;                 /* Which other host has the port, or a GID. */
     bool denied;                /* The cluster says that it may not be so. */
@@ -186,13 +187,19 @@ port_has_gid(const struct port *port, const uint8_t gid[16])
     return false;
 }
 
-/* Does 'port' claim its GIDs?  One that is down for a reason of its own does
- * not: others may have them. */
+/* Does 'port' claim its GIDs?  It does so also while it is down, unless it may
+ * be any tenant's. */
 static inline bool
 port_wants_gids(const struct port *port)
 {
-    return port->configured && !port->problem && !port->separation.reason
-           && port->listen_fd >= 0;
+    return port->configured && !port->separation.reason;
+}
+
+/* Is 'port' down for a reason of its own? */
+static inline bool
+port_is_faulty(const struct port *port)
+{
+    return !port_wants_gids(port) || port->problem || port->listen_fd < 0;
 }
 
 /* Returns whether the options of 'port' leave the HCA to a trusted VM. */

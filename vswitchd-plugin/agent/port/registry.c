@@ -304,16 +304,18 @@ claim_gids(struct port *port, struct shash *claims)
     port_set_conflict(port, conflict);
 }
 
-/* Who claims first: a port that is up with the GIDs it had, then one that is
- * up with 'changed' ones, then the others, those behind that had to stand back
- * before: so after a restart each has what it had.  Last are those that the
- * cluster denies them.  (That another host has a GID is no reason: it shows in
- * who claims it here, and they would take turns.) */
+/* Who claims first: a port that keeps the GIDs it had, then one that has
+ * 'changed' ones, then the others.  Among those a faulty one is behind, and
+ * then one that had to stand back before: so after a restart each has what it
+ * had.  Last are those that the cluster denies them.  (That another host has a
+ * GID is no reason: it shows in who claims it here, and they would take
+ * turns.) */
+#define N_CLAIM_RANKS 10
 static int
 claim_rank(const struct port *port, const struct sset *changed)
 {
-    return port->path.up ? sset_contains(changed, port->name)
-                         : 2 + port->refused + 2 * port->denied;
+    return port->has_gids ? sset_contains(changed, port->name)
+           : 2 + port_is_faulty(port) + 2 * port->refused + 4 * port->denied;
 }
 
 static void
@@ -321,7 +323,7 @@ resolve_gids(const struct port **sorted, size_t n, const struct sset *changed)
 {
     struct shash claims = SHASH_INITIALIZER(&claims);
 
-    for (int rank = 0; rank <= 5; rank++) {
+    for (int rank = 0; rank < N_CLAIM_RANKS; rank++) {
         for (size_t i = 0; i < n; i++) {
             struct port *port = CONST_CAST(struct port *, sorted[i]);
 
@@ -456,6 +458,8 @@ update_states(struct sset *changed)
         mobility_update(port, own_host.name);
         update_loss(port);
         bool limit_changed = port_update_state(port, &own_host);
+        port->has_gids = port_wants_gids(port) && !port->conflict
+                         && !port->loss;
         path_view_add(&view, &port->path);
         if (limit_changed || (was_held && !port->path.hold)) {
             sset_add(changed, port->name);
