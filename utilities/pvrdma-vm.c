@@ -84,7 +84,7 @@ static const char usage_text[] =
     "  --root-port          with --print, for q35: the guest's own NICs sort\n"
     "                       first, as cloud-init needs\n"
     "  --fixed-bus          with --print qemu, for pc or with --root-port:\n"
-    "                       QEMU refuses device_del, which would end the VM\n"
+    "                       a bus without hot-plug, whose functions have ids\n"
     "  --mac MAC            with --print: the port's MAC, if it has none yet\n"
     "  --migratable         with --print: the VM can be migrated and saved\n"
     "  --domain FILE|-      with --print libvirt: print this domain with the\n"

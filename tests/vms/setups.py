@@ -80,17 +80,20 @@ def migrate(bed):
 
 @case('unplug', 'QEMU refuses to unplug the device')
 def unplug(bed):
-    for machine, *options in (('q35',), ('q35', '--root-port', '--fixed-bus'),
+    for machine, *options in (('q35',), ('pc',), ('q35', '--root-port'),
+                              ('q35', '--root-port', '--fixed-bus'),
                               ('pc', '--fixed-bus')):
         guest = bed.unbooted('c')
         words = guest.device_arguments('--migratable', *options)
         guest.start_qemu(['-S', '-machine', machine, *words])
-        for option, value in zip(words, words[1:]):
-            if option == '-device':
-                name = re.search(r'\bid\W+([\w-]+)', value)[1]
-                answer = guest.qmp('device_del', id=name)
-                want(re.search('hot-?(un)?plug', str(answer.get('error')),
-                               re.I), f'{machine} {options} {name}: {answer}')
+        names = [one['name'] for one in guest.qmp(
+            'qom-list', path='/machine/peripheral')['return']
+            if one['type'].startswith('child')]
+        for name in {'pvrdma', *names}:
+            answer = guest.qmp('device_del', id=name)
+            want(re.search('hot-?(un)?plug' if name in names else 'not found',
+                           str(answer.get('error')), re.I),
+                 f'{machine} {options} {name}: {answer}')
 
 
 def replaced(arguments, old, new):

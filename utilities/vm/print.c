@@ -145,6 +145,19 @@ get_function_slot(const struct print_vm *vm)
     return vm->has_root_port || vm->has_fixed_bus ? 0 : vm->slot;
 }
 
+/* Returns a new string with the property that names a function, if any. */
+static char *
+format_id(const struct print_vm *vm, const char *suffix, bool is_json)
+{
+    char *id = print_device_id(vm);
+    char *text = vm->is_nameless ? xasprintf("%s", "")
+                 : xasprintf(is_json ? "\"id\":\"%s%s\"," : "id=%s%s,", id,
+                             suffix);
+
+    free(id);
+    return text;
+}
+
 /* Prints -device in JSON.  Frees 'members', the further properties. */
 static void
 print_function(const struct print_vm *vm, const char *driver,
@@ -152,12 +165,12 @@ print_function(const struct print_vm *vm, const char *driver,
                print_option_func *print, void *aux)
 {
     char *bus = vm->bus ? xasprintf("\"bus\":\"%s\",", vm->bus) : NULL;
-    char *id = print_device_id(vm);
+    char *id = format_id(vm, id_suffix, true);
 
     print(aux, "-device",
-          xasprintf("{\"driver\":\"%s\",\"id\":\"%s%s\",%s"
-                    "\"addr\":\"%02x.%u\",%s}", driver, id, id_suffix,
-                    bus ? bus : "", get_function_slot(vm), function, members));
+          xasprintf("{\"driver\":\"%s\",%s%s\"addr\":\"%02x.%u\",%s}", driver,
+                    id, bus ? bus : "", get_function_slot(vm), function,
+                    members));
     free(id);
     free(bus);
     free(members);
@@ -199,10 +212,12 @@ print_nic(const struct print_vm *vm, const char *id, print_option_func *print,
                                  mac), print, aux);
         return;
     }
+
+    char *name = format_id(vm, "-nic", false);
     print(aux, "-device",
-          xasprintf("vmxnet3,id=%s-nic,netdev=%s-net,addr=%02x.0,"
-                    "multifunction=on,romfile=,mac=%s", id, id, vm->slot,
-                    mac));
+          xasprintf("vmxnet3,%snetdev=%s-net,addr=%02x.0,multifunction=on,"
+                    "romfile=,mac=%s", name, id, vm->slot, mac));
+    free(name);
 }
 
 static void
@@ -217,9 +232,12 @@ print_blocker(const struct print_vm *vm, const char *id,
                                  "\"master\":\"off\"", id), print, aux);
         return;
     }
-    print(aux, "-device", xasprintf("ivshmem-plain,id=%s-blocker,"
-                                    "memdev=%s-blocker-ram,master=off,"
-                                    "addr=%02x.2", id, id, vm->slot));
+
+    char *name = format_id(vm, "-blocker", false);
+    print(aux, "-device", xasprintf("ivshmem-plain,%smemdev=%s-blocker-ram,"
+                                    "master=off,addr=%02x.2", name, id,
+                                    vm->slot));
+    free(name);
 }
 
 static void
@@ -330,6 +348,7 @@ print_qemu(const struct print_vm *vm)
     }
 
     struct print_vm placed = *vm;
+    placed.is_nameless = !vm->has_fixed_bus;
     if (vm->has_root_port || vm->has_fixed_bus) {
         print_expander(vm, print_shell_option, &separator);
         placed.bus = vm->has_root_port ? PRINT_ROOT_PORT_ID

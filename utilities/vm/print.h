@@ -30,8 +30,9 @@
  * refuses to unplug an element that shares its slot with another.  So if the
  * vmxnet3 is an element, function 3 is the guard, an empty virtio-serial
  * controller.  QEMU itself refuses only on a bus without hot-plug, which
- * 'has_fixed_bus' makes.  Such a bus is not the default: it renames the
- * vmxnet3, and a VM that was started without it cannot migrate onto it.
+ * 'has_fixed_bus' makes.  Such a bus cannot be the default: it depends on the
+ * machine, renames the vmxnet3, and takes no VM that was started without it.
+ * So on any other bus print_qemu() gives the functions no id for device_del.
  *
  * Place: pvrdma-vm.c, for --print, domain.c and proxmox/.  The output goes to
  * stdout. */
@@ -60,6 +61,7 @@ struct print_vm {
     bool has_root_port;         /* 'bus' is the device's own root port. */
     bool has_fixed_bus;         /* For print_qemu(): no hot-plug on that port,
                                  * or else an expander of the machine pc. */
+    bool is_nameless;           /* The functions have no ids. */
     bool reserves_slot;         /* For domain.c: the vmxnet3 is an element. */
     bool is_brief;              /* For domain.c: a program reads the log. */
     bool migratable;
