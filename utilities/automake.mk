@@ -173,6 +173,8 @@ utilities_pvrdma_ctl_SOURCES = \
 	utilities/ctl/definitions/clean-values.c \
 	utilities/ctl/definitions/clean.c \
 	utilities/ctl/definitions/clean.h \
+	utilities/ctl/definitions/departed.c \
+	utilities/ctl/definitions/departed.h \
 	utilities/ctl/definitions/dhcp-setting.c \
 	utilities/ctl/definitions/dhcp-setting.h \
 	utilities/ctl/definitions/inherit-record.c \

@@ -37,7 +37,7 @@ _pvrdma_ctl_argument() {
     KEY)
         _pvrdma_ctl_say host portgroup vlan path peers ip mac companion ids \
             hw-version protocol trust direct-group hca socket-owner dhcp \
-            calls-per-second native-listen doorbells fail-fast \
+            calls-per-second native-listen doorbells fail-fast host-nqn \
             max-{pause,rate,sessions,qp,cq,mr,pinned,shm,channels} ;;
     SETTING)
         _pvrdma_ctl_names Host name | sed 's/^/host=/'

@@ -27,6 +27,7 @@
 #include "ctl/db/liveness.h"
 #include "ctl/db/pvctl.h"
 #include "ctl/definitions/clean.h"
+#include "ctl/definitions/departed.h"
 #include "ctl/definitions/inherit.h"
 #include "ctl/definitions/outcome.h"
 #include "ctl/doctor/doctor.h"
@@ -222,6 +223,7 @@ run_commands(struct ctl_command *commands, size_t n, struct ovsdb_idl *idl,
     bool done = true;
 
     guard_begin(idl);
+    departed_clear();
     ctl_context_init(&ctx, NULL, idl, txn, symtab, NULL);
     for (struct ctl_command *c = commands; c < &commands[n] && done; c++) {
         /* None counts as the last one, whose "add" and "set" would be left to
@@ -244,6 +246,7 @@ run_commands(struct ctl_command *commands, size_t n, struct ovsdb_idl *idl,
         pvctl_take_over(idl);
         clean_run(&ctx, guard_is_active());
         if (!ctx.error) {
+            departed_run(idl);
             inherit_run(&ctx);
         }
         if (!ctx.error) {

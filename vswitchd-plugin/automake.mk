@@ -48,12 +48,16 @@ libpvrdma_settings_la_SOURCES = \
 	vswitchd-plugin/common/host-verdict.c \
 	vswitchd-plugin/common/host-verdict.h \
 	vswitchd-plugin/common/ovs-compat.h \
+	vswitchd-plugin/common/nqn.c \
+	vswitchd-plugin/common/nqn.h \
 	vswitchd-plugin/common/peer-list.c \
 	vswitchd-plugin/common/peer-list.h \
 	vswitchd-plugin/common/pod-name.c \
 	vswitchd-plugin/common/pod-name.h \
 	vswitchd-plugin/common/port-options.c \
 	vswitchd-plugin/common/port-options.h \
+	vswitchd-plugin/common/port-terms.c \
+	vswitchd-plugin/common/port-terms.h \
 	vswitchd-plugin/common/roce-options.c \
 	vswitchd-plugin/common/roce-options.h \
 	vswitchd-plugin/common/setting.c \
@@ -136,6 +140,8 @@ libpvrdma_agent_a_SOURCES = \
 	vswitchd-plugin/agent/cluster/definitions.h \
 	vswitchd-plugin/agent/cluster/host-claim.c \
 	vswitchd-plugin/agent/cluster/host-claim.h \
+	vswitchd-plugin/agent/cluster/host-nqns.c \
+	vswitchd-plugin/agent/cluster/host-nqns.h \
 	vswitchd-plugin/agent/cluster/last-policy.c \
 	vswitchd-plugin/agent/cluster/last-policy.h \
 	vswitchd-plugin/agent/cluster/last-view.c \

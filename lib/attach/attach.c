@@ -284,6 +284,9 @@ attach_connect(struct attach *attach)
     if (attach->fd >= 0) {
         return 0;
     }
+    if (attach->has_left) {
+        return ENOENT;
+    }
     const int type = SOCK_SEQPACKET | SOCK_CLOEXEC | SOCK_NONBLOCK;
     int fd = socket(AF_UNIX, type, 0);
     if (fd < 0 && errno == EMFILE) {
@@ -309,7 +312,7 @@ attach_connect(struct attach *attach)
     struct port_msg_hello hello = {
         .magic = PORT_MSG_MAGIC,
         .version_min = PORT_MSG_VERSION,
-        .version_max = PORT_MSG_VERSION_FAULTS,
+        .version_max = PORT_MSG_VERSION_IDS,
     };
     prctl(PR_GET_NAME, hello.comm);
     attach->fd = fd;
@@ -317,6 +320,15 @@ attach_connect(struct attach *attach)
     attach_request(attach, &hello.hdr, PORT_MSG_HELLO, sizeof hello, pidfd,
                    0);
     return 0;
+}
+
+/* Ends the session, as if the port were removed, and begins no other. */
+void
+attach_leave(struct attach *attach)
+{
+    attach->has_left = true;
+    attach->ops->removed(attach->aux);
+    attach_down(attach);
 }
 
 /* Is there output that waits for the socket to become writable? */
@@ -355,10 +367,17 @@ attach_ask_neighbour(struct attach *attach, const uint8_t gid[16])
 static void
 send_vm_state(struct attach *attach)
 {
-    if (attach->vm_state_due && list_is_empty(&attach->output)) {
+    /* Another's port must not hear that a VM runs on it. */
+    if (attach->vm_state_due && list_is_empty(&attach->output)
+        && (attach->state == ATTACH_UP || !attach->port_id)) {
+        struct port_msg_vm_state msg = attach->vm_state;
+
+        if (msg.presence == PORT_VM_WAITS && !attach->ids_agreed) {
+            msg.presence = PORT_VM_ABSENT;
+        }
         attach->vm_state_due = false;
-        attach_notify_flags(attach, &attach->vm_state.hdr, PORT_MSG_VM_STATE,
-                            sizeof attach->vm_state, attach->vm_flags);
+        attach_notify_flags(attach, &msg.hdr, PORT_MSG_VM_STATE, sizeof msg,
+                            attach->vm_flags);
     }
 }
 
@@ -450,6 +469,33 @@ find_request(struct attach *attach, const struct port_msg_hdr *hdr)
     return NULL;
 }
 
+static void
+handle_attrs(struct attach *attach, const struct port_msg_attrs_reply *reply)
+{
+    attach->state = ATTACH_UP;
+    attach->was_up = true;
+    attach->max_qp = reply->max_qp;
+    attach->max_cq = reply->max_cq;
+    attach->max_mr = reply->max_mr;
+    send_vm_state(attach);
+    attach->ops->attrs(attach->aux, reply);
+}
+
+/* Returns 0, or ENODEV if this is another port than before. */
+static int
+handle_port(struct attach *attach, const struct port_msg_vm_port *msg)
+{
+    if (attach->port_id && msg->id && attach->port_id != msg->id
+        && attach->port_id != msg->former_id) {
+        attach->has_left = true;
+        attach->refused = ENODEV;
+        attach->ops->removed(attach->aux);
+        return ENODEV;
+    }
+    attach->port_id = msg->id ? msg->id : attach->port_id;
+    return 0;
+}
+
 /* Handles the reply to one of our requests.  Returns 0, or EPROTO if there
  * was no such request or the agent does not want us: then 'fds' are not
  * taken. */
@@ -478,6 +524,7 @@ handle_reply(struct attach *attach, const struct port_msg_hdr *hdr,
         attach->transport_agreed = hello->version
                                    >= PORT_MSG_VERSION_TRANSPORT;
         attach->faults_agreed = hello->version >= PORT_MSG_VERSION_FAULTS;
+        attach->ids_agreed = hello->version >= PORT_MSG_VERSION_IDS;
         attach->marks_agreed = hdr->flags & PORT_HELLO_MARKS;
         attach->roce_agreed = attach->can_roce && hdr->flags & PORT_HELLO_ROCE;
         attach->roce_extended = hdr->flags & PORT_HELLO_ROCE_EXT;
@@ -496,9 +543,7 @@ handle_reply(struct attach *attach, const struct port_msg_hdr *hdr,
         if (hdr->status) {
             return EPROTO;
         }
-        attach->state = ATTACH_UP;
-        attach->was_up = true;
-        attach->ops->attrs(attach->aux, (const void *) hdr);
+        handle_attrs(attach, (const void *) hdr);
         return 0;
 
     case PORT_MSG_ATTACH:
@@ -624,6 +669,8 @@ handle_packet(struct attach *attach, const struct port_msg_hdr *hdr,
             attach->ops->vm_leave(attach->aux, (const void *) hdr);
         }
         break;
+    case PORT_MSG_VM_PORT:
+        return handle_port(attach, (const void *) hdr);
     case PORT_MSG_VM_DETAIL:
         memcpy(attach->vm_detail, hdr + 1, sizeof attach->vm_detail - 1);
         break;

@@ -146,6 +146,12 @@ struct attach {
                                  * attach_connect(). */
     bool vm_agreed;             /* This agent takes a VM's messages. */
     bool leave_agreed;          /* VM_LEAVE too. */
+    bool ids_agreed;            /* It speaks PORT_MSG_VERSION_IDS. */
+    uint64_t port_id;           /* Of VM_PORT; 0: any port will do.  The owner
+                                 * may set it before attach_connect(). */
+    bool has_left;              /* For good: another port has the name, or
+                                 * attach_leave() was called. */
+    uint32_t max_qp, max_cq, max_mr;    /* Of the latest ATTRS. */
     bool vm_state_due;          /* It has yet to be sent 'vm_state'. */
     struct port_msg_vm_state vm_state;  /* The latest report. */
     uint8_t vm_flags;           /* Of that report's header. */
@@ -158,6 +164,7 @@ void attach_uninit(struct attach *);
 
 int attach_open_pidfd(int *fdp);
 int attach_connect(struct attach *);
+void attach_leave(struct attach *);
 void attach_run(struct attach *);
 bool attach_is_backlogged(const struct attach *);
 bool attach_wants_write(const struct attach *);

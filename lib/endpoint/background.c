@@ -205,7 +205,7 @@ prepare_sleep(struct device *device, struct background *bg)
     int timeout = INT_MAX;
 
     reconnect(device, bg, now);
-    if (device->attach.state != ATTACH_UP) {
+    if (device->attach.state != ATTACH_UP && !device->attach.has_left) {
         timeout = 20;
     }
     if (!list_is_empty(&device->paths->moves) || shadow_any_leaving(device)) {
@@ -314,7 +314,9 @@ background_start(struct device *device)
     sigset_t all, old;
 
     device_watch(device, device->kick_fd, &device->kick_fd);
-    device_watch(device, device->attach.fd, &device->attach);
+    if (device->attach.fd >= 0) {
+        device_watch(device, device->attach.fd, &device->attach);
+    }
 
     /* The program's signals are for its own threads.  But a fault goes to the
      * thread that caused it, and kills the process if it is blocked there. */

@@ -16,6 +16,7 @@
 #include "base/syscalls.h"
 #include "direct/direct.h"
 #include "endpoint/cm.h"
+#include "endpoint/handover.h"
 #include "hca/shadow.h"
 #include "hca/transport/hca-transport.h"
 #include "memory/watch.h"
@@ -170,16 +171,10 @@ endpoint_init(struct endpoint *endpoint, const struct device_ops *ops,
     return error;
 }
 
-/* Attaches to the port whose directory is 'port_dir'.  Events go to 'ops',
- * which must outlive the device, with 'aux'.
- *
- * Returns 0 and the device in '*devicep'; ENOENT or ECONNREFUSED if no agent
- * serves the port, EACCES if we may not use it, ECONNRESET if the agent does
- * not want us (limits, versions: its log says), ETIMEDOUT, ENOMEM, or what
- * eventfd() and its like say. */
+/* As device_open(), for the port and in the way that 'wish' says. */
 int
-device_open(const char *port_dir, const struct device_ops *ops, void *aux,
-            struct device **devicep)
+handover_open(const char *port_dir, const struct handover_wish *wish,
+              const struct device_ops *ops, void *aux, struct device **devicep)
 {
     *devicep = NULL;
     pthread_once(&fork_once, register_fork_handlers);
@@ -193,6 +188,8 @@ device_open(const char *port_dir, const struct device_ops *ops, void *aux,
     if (!error) {
         error = attach_init(&device->attach, port_dir, &session_attach_ops,
                             device);
+        device->attach.port_id = wish->port_id;
+        device->attach.has_left = wish->has_left;
         device->attach.is_vm = ops && ops->vm;
         device->attach.makes_sockets = !device->attach.is_vm;
         device->attach.can_roce = ops && ops->roce_link;
@@ -201,6 +198,10 @@ device_open(const char *port_dir, const struct device_ops *ops, void *aux,
     }
     if (!error) {
         error = wait_for_session(device, port_dir);
+        if (device->attach.has_left || (error == ENOENT && wish->goes_on)) {
+            session_begin_without(device);
+            error = 0;
+        }
     }
     pthread_mutex_unlock(&device->mutex);
     if (!error) {
@@ -219,6 +220,21 @@ device_open(const char *port_dir, const struct device_ops *ops, void *aux,
     pthread_mutex_unlock(&all_mutex);
     *devicep = device;
     return 0;
+}
+
+/* Attaches to the port whose directory is 'port_dir'.  Events go to 'ops',
+ * which must outlive the device, with 'aux'.
+ *
+ * Returns 0 and the device in '*devicep'; ENOENT or ECONNREFUSED if no agent
+ * serves the port, EACCES if we may not use it, ECONNRESET if the agent does
+ * not want us (limits, versions: its log says), ETIMEDOUT, ENOMEM, or what
+ * eventfd() and its like say. */
+int
+device_open(const char *port_dir, const struct device_ops *ops, void *aux,
+            struct device **devicep)
+{
+    return handover_open(port_dir, &(struct handover_wish) { .port_id = 0 },
+                         ops, aux, devicep);
 }
 
 #define LAST_WORDS_MS 1000

@@ -36,6 +36,7 @@ void endpoint_send_last_words(struct device *);
 
 /* session.c */
 extern const struct attach_ops session_attach_ops;
+void session_begin_without(struct device *);
 void session_uninit(struct device *);
 
 /* background.c */

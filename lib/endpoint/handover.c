@@ -56,6 +56,38 @@ handover_claim_writes(struct device *device, bool on)
     return error;
 }
 
+struct handover_port
+handover_get_port(struct device *device)
+{
+    pthread_mutex_lock(&device->mutex);
+    const struct handover_port port = { device->attach.port_id,
+                                        device->attach.has_left };
+    pthread_mutex_unlock(&device->mutex);
+    return port;
+}
+
+/* As device_get_attr() of a device that would be opened now. */
+void
+handover_get_offer(struct device *device, struct device_attr *attr)
+{
+    pthread_mutex_lock(&device->mutex);
+    *attr = device->attr;
+    attr->max_qp = device->attach.max_qp;
+    attr->max_cq = device->attach.max_cq;
+    attr->max_mr = device->attach.max_mr;
+    pthread_mutex_unlock(&device->mutex);
+}
+
+/* Gives the port up.  The device goes on as one whose port was removed. */
+void
+handover_leave_port(struct device *device)
+{
+    pthread_mutex_lock(&device->mutex);
+    attach_leave(&device->attach);
+    pthread_mutex_unlock(&device->mutex);
+    device_kick(device);
+}
+
 /* Sets what the next device_report_vm() says of the guest. */
 void
 handover_set_presence(struct device *device, enum port_vm_presence presence)

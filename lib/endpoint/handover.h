@@ -24,7 +24,27 @@
 #include "wire/port-msg-vm.h"
 
 struct device;
+struct device_attr;
+struct device_ops;
 
+/* A successor's port.  If the name leads to another one, the device opens
+ * without a session, and its port is down. */
+struct handover_wish {
+    uint64_t port_id;           /* Of VM_PORT; 0: any. */
+    bool goes_on;               /* The same if no port has the name. */
+    bool has_left;              /* The same in any case. */
+};
+
+struct handover_port {
+    uint64_t id;                /* Of VM_PORT; 0: not known. */
+    bool has_left;              /* The device will never have it again. */
+};
+
+int handover_open(const char *port_dir, const struct handover_wish *,
+                  const struct device_ops *, void *aux, struct device **);
+struct handover_port handover_get_port(struct device *);
+void handover_get_offer(struct device *, struct device_attr *);
+void handover_leave_port(struct device *);
 int handover_claim_writes(struct device *, bool on);
 void handover_set_presence(struct device *, enum port_vm_presence);
 int handover_ask(struct device *, enum port_vm_step, uint64_t image);

@@ -124,6 +124,22 @@ set_constants(struct device_attr *attr,
     attr->max_mr = msg->max_mr;
 }
 
+/* Lets 'device', which is new, go on without a session.  It has the sizes that
+ * every port has, and each limit's lowest value. */
+void
+session_begin_without(struct device *device)
+{
+    static const struct port_msg_attrs_reply none = {
+        .link_layer = 2, .active_mtu = PORT_MTU,
+        .max_msg_size = PORT_MAX_MSG_SIZE, .max_inline = PORT_MAX_INLINE,
+        .max_sge = PORT_MAX_SGE, .max_qp_wr = PORT_MAX_QP_WR,
+        .max_cqe = PORT_MAX_CQE, .max_qp = 1, .max_cq = 1, .max_mr = 1,
+    };
+
+    set_constants(&device->attr, &none);
+    device->down = true;
+}
+
 /* Takes the GIDs over.  Returns whether they are others than before. */
 static bool
 set_gids(struct device_attr *attr, const struct port_msg_attrs_reply *msg)
@@ -165,6 +181,9 @@ handle_removed(void *device_)
     device->attr.up = false;
     show_port_state(device, was_up);
     cm_handle_removed(device);
+    if (device->ops->port_changed) {
+        device->ops->port_changed(device->aux);
+    }
 }
 
 /* Tells a new agent of the wish, or the binding, of every QP. */
@@ -215,6 +234,9 @@ handle_attrs(void *device_, const struct port_msg_attrs_reply *msg)
     }
     ud_update_gids(device);
     show_port_state(device, was_up);
+    if (device->ops->port_changed) {
+        device->ops->port_changed(device->aux);
+    }
 
     if (!device->down || device->n_resuming) {
         return;                 /* The agent that we know: only CHANGED. */

@@ -131,6 +131,8 @@ control_submit(struct device *device, struct control_op *op)
     error = session_take(device, op);
     if (error == EAGAIN && is_deadlock(device, op)) {
         error = EDEADLK;
+    } else if (error == EAGAIN && device->attach.has_left) {
+        error = ENODEV;
     }
     if (error == EAGAIN) {
         enqueue(device, op);

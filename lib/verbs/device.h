@@ -100,6 +100,10 @@ struct device_ops {
      * 'event'. */
     void (*explain)(void *aux, const char *line);
 
+    /* handover_get_port() may say something new.  The mutex is held; may be
+     * NULL. */
+    void (*port_changed)(void *aux);
+
     /* Takes VM_DHCP, with the mutex held; may be NULL. */
     void (*dhcp)(void *aux, const struct port_msg_vm_dhcp *);
 

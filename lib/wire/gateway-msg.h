@@ -13,7 +13,8 @@
  *
  * A gateway speaks the version of its own release, and outlives an upgrade of
  * the agent.  In the versions 1 (0.7.0) and 2 (0.8.0) a configuration lacks
- * 'room', no route 'is_ending', and a link is shorter.
+ * all from 'room' to 'nqn', no route 'is_ending', a status lacks 'nqn', and a
+ * link is shorter.
  *
  * Integers are in host order, and addresses are GIDs.
  *
@@ -35,6 +36,7 @@
 #define GATEWAY_PORT 4420       /* Of rdma_cm, for redirected requests. */
 #define GATEWAY_MAX_ROUTES 2048
 #define GATEWAY_MAX_LINKS 1024
+#define GATEWAY_NQN_SIZE 256    /* With nulls up to the end, at least one. */
 
 /* What the links to one address and port share at least. */
 #define GATEWAY_POOL_BYTES (1280 << 10)
@@ -61,13 +63,18 @@ struct gateway_route {
  * links to that array pass no new command, and end when no write is open.
  *
  * A link that does not fit into 'max_pinned' waits, and is listed meanwhile.
- * It is refused if gateway_status_need() exceeds 'room'. */
+ * It is refused if gateway_status_need() exceeds 'room'.
+ *
+ * A Connect command waits until 'nqn' is its host NQN.  Its link ends if there
+ * is a 'refusal' then. */
 struct gateway_config {
     uint32_t version;
     uint32_t n_routes;
     uint64_t max_pinned;        /* Bytes, for all links and pools. */
     uint8_t gid[16];            /* Of the gateway's port. */
     uint64_t room;              /* What the VM's other gateways leave. */
+    char refusal[200];          /* Why the VM may not use 'nqn', or empty. */
+    char nqn[GATEWAY_NQN_SIZE]; /* Of a status. */
     struct gateway_route routes[GATEWAY_MAX_ROUTES];
 };
 
@@ -100,6 +107,7 @@ struct gateway_status {
     uint32_t n_failures;        /* Links that were refused or have failed. */
     uint32_t listens;           /* 1 once it takes requests. */
     char failure[256];          /* The last one, as a sentence. */
+    char nqn[GATEWAY_NQN_SIZE]; /* The last that a Connect has waited for. */
     struct gateway_link links[GATEWAY_MAX_LINKS];
 };
 
@@ -108,8 +116,9 @@ _Static_assert(sizeof(struct gateway_link) == 80, "wire format");
 _Static_assert(offsetof(struct gateway_link, is_live) == 52, "version 1");
 _Static_assert(offsetof(struct gateway_link, n_bytes) == 64, "version 2");
 _Static_assert(offsetof(struct gateway_config, room) == 32, "version 2");
-_Static_assert(offsetof(struct gateway_config, routes) == 40, "wire format");
-_Static_assert(offsetof(struct gateway_status, links) == 280, "wire format");
+_Static_assert(offsetof(struct gateway_config, routes) == 496, "wire format");
+_Static_assert(offsetof(struct gateway_status, nqn) == 280, "version 2");
+_Static_assert(offsetof(struct gateway_status, links) == 536, "wire format");
 
 static inline bool
 gateway_msg_is_known(uint32_t version)
@@ -133,10 +142,18 @@ gateway_config_size(const struct gateway_config *config)
            + (uint64_t) config->n_routes * sizeof *config->routes;
 }
 
+static inline size_t
+gateway_links_offset(uint32_t version)
+{
+    return version < GATEWAY_MSG_FENCES
+           ? offsetof(struct gateway_status, nqn)
+           : offsetof(struct gateway_status, links);
+}
+
 static inline uint64_t
 gateway_status_size(const struct gateway_status *status)
 {
-    return offsetof(struct gateway_status, links)
+    return gateway_links_offset(status->version)
            + (uint64_t) status->n_links * gateway_link_size(status->version);
 }
 

@@ -13,7 +13,7 @@
  *
  *     endpoint                                     agent
  *        | VM_STATE -------------------------------> |
- *        | <------------------- VM_SETTINGS, VM_DHCP |
+ *        | <---------- VM_PORT, VM_SETTINGS, VM_DHCP |
  *        | NEIGHBOUR (an address) -----------------> |
  *        | <--- NEIGHBOUR (its MAC), if it was found |
  *        | VM_LEAVE -------------------------------> |
@@ -33,6 +33,7 @@ enum port_vm_presence {
     PORT_VM_UNKNOWN,            /* An older device, or a frozen one. */
     PORT_VM_ABSENT,             /* No guest has used the device yet. */
     PORT_VM_RUNS,
+    PORT_VM_WAITS,              /* As ABSENT, but the device has a QEMU. */
 };
 
 /* How an idle device learns of a doorbell. */
@@ -79,6 +80,18 @@ struct port_msg_neighbour {
     uint8_t gid[16];            /* IPv4 as ::ffff:a.b.c.d. */
     uint8_t mac[6];             /* Of the port found; zeros in a question. */
     uint8_t reserved[2];
+};
+
+/* VM_PORT.  Precedes each reply to ATTRS, from PORT_MSG_VERSION_IDS on.
+ *
+ * A name may pass to another tenant's port, so a device remembers the id.  It
+ * ends the session if it later hears neither member equal to that.  The id of
+ * a port can change while it lives, as by a restore of the database. */
+#define PORT_VM_ID_BY_HAND (UINT64_C(1) << 63)  /* No definition has it. */
+struct port_msg_vm_port {
+    struct port_msg_hdr hdr;
+    uint64_t id;                /* 0: the agent does not know it yet. */
+    uint64_t former_id;         /* 0: none. */
 };
 
 /* VM_SETTINGS.  Precedes each reply to ATTRS, if the device has set
@@ -130,6 +143,7 @@ enum port_vm_answer {
     PORT_VM_OVER_QUOTA = ENOSPC,        /* More objects than the limits. */
 
     /* For a port that follows its VM. */
+    PORT_VM_OTHER_TERMS = EXDEV,        /* It differs between its hosts. */
     PORT_VM_NO_DATABASE = ENETDOWN,     /* The cluster's is not reached. */
     PORT_VM_STORING = EAGAIN,           /* It has yet to store 'image'. */
 
@@ -166,6 +180,7 @@ struct port_msg_vm_detail {
 _Static_assert(sizeof(struct port_msg_vm_detail) == 528, "wire format");
 _Static_assert(sizeof(struct port_msg_vm_dhcp) == 24, "wire format");
 _Static_assert(sizeof(struct port_msg_vm_leave) == 32, "wire format");
+_Static_assert(sizeof(struct port_msg_vm_port) == 32, "wire format");
 _Static_assert(sizeof(struct port_msg_vm_settings) == 24, "wire format");
 _Static_assert(sizeof(struct port_msg_vm_state) == 280, "wire format");
 _Static_assert(sizeof(struct port_msg_neighbour) == 40, "wire format");

@@ -52,6 +52,7 @@
 #define PORT_MSG_VERSION 1              /* Every release speaks it. */
 #define PORT_MSG_VERSION_TRANSPORT 2    /* Adds port-msg-transport.h. */
 #define PORT_MSG_VERSION_FAULTS 3       /* Adds port-msg-faults.h. */
+#define PORT_MSG_VERSION_IDS 4          /* Adds VM_PORT and PORT_VM_WAITS. */
 
 #define PORT_MSG_MAX_FDS 4
 #define PORT_MSG_MAX_GIDS 32
@@ -115,6 +116,7 @@ enum port_msg_type {
     PORT_MSG_VM_SETTINGS = 31,  /* Options of the port for a VM's device. */
     PORT_MSG_VM_DETAIL = 50,    /* What the next VM_LEAVE is about. */
     PORT_MSG_VM_DHCP = 51,      /* What a VM's device tells its guest. */
+    PORT_MSG_VM_PORT = 55,      /* Which port of that name it is. */
     PORT_MSG_CHANNEL = 32,      /* A channel to another endpoint. */
     PORT_MSG_BOUND = 33,        /* A QP's path is this channel. */
     PORT_MSG_ANSWER = 34,       /* Why a wish is not bound yet. */
@@ -190,6 +192,14 @@ struct port_msg_hello_reply {
  * hosts, or at once with PORT_ATTRS_FAIL_FAST in the reply's 'hdr.flags'. */
 #define PORT_PATIENCE_MS 9000
 #define PORT_ATTRS_FAIL_FAST 1
+
+/* Device attributes that no option changes. */
+#define PORT_MAX_MSG_SIZE (1u << 30)
+#define PORT_MAX_INLINE 512
+#define PORT_MAX_SGE 32
+#define PORT_MAX_QP_WR 32768
+#define PORT_MAX_CQE 4194303
+#define PORT_MTU 4096
 
 enum port_gid_type {            /* As enum ibv_gid_type_sysfs counts. */
     PORT_GID_ROCE_V1 = 0,

@@ -9,6 +9,7 @@
  * It remembers what it has written to each block and compares all reads.
  *
  *   connect to=ADDRESS [port=] [nqn=] [queue=] [mtu=ENUM] [timeout=SECONDS]
+ *           [host=NQN]
  *               Makes the admin queue and one I/O queue.  'queue' is the size
  *               that it asks for.
  *   disconnect  Drains and destroys both.
@@ -498,7 +499,6 @@ do_connect(void)
 {
     struct nvme_connect_data data = {
         .host_id = { 1 }, .controller = UINT16_MAX,
-        .host = "nqn.2026-01.org.example:guest",
     };
     struct nvme_command connect = { .nsid = NVME_CONNECT };
     const struct nvme_command enable = {
@@ -515,6 +515,8 @@ do_connect(void)
     parse_gid(word_option("to", ""), gid);
     snprintf(data.subsystem, sizeof data.subsystem, "%s",
              word_option("nqn", ""));
+    snprintf(data.host, sizeof data.host, "%s",
+             word_option("host", "nqn.2026-01.org.example:guest"));
     timeout_ms = 1000 * (int64_t) number_option("timeout", 60);
     close_queues();
 

@@ -35,6 +35,7 @@
 #include <string.h>
 #include <sys/param.h>
 #include <time.h>
+#include <unistd.h>
 
 #include "programs/vm-nvme-version.h"
 #include "programs/vm-nvme.h"
@@ -442,7 +443,7 @@ do_add(void)
         .n_queues = 1 + number_option("queues", 1),
         .size = number_option("queue", ADMIN_SIZE),
         .tos = number_option("tos", 0),
-        .data = { .controller = UINT16_MAX, .host = "nqn.2026-01.example" },
+        .data = { .controller = UINT16_MAX },
         .connect = { .id = CONNECT_ID, .memory = must_alloc(2 * PAGE) },
     };
     must(p->n_queues < 2 || p->n_queues > MAX_QUEUES || p->size > MAX_DEPTH
@@ -450,6 +451,8 @@ do_add(void)
     parse_gid(word_option("to", ""), p->gid);
     snprintf(p->data.subsystem, sizeof p->data.subsystem, "%s",
              word_option("nqn", "disk"));
+    snprintf(p->data.host, sizeof p->data.host, "nqn.2026-01.example:%d",
+             (int) getpid());
     vm_kernel_path_mtu = number_option("mtu", vm_kernel_path_mtu);
     timeout_ms = 1000 * (int64_t) number_option("timeout", 60);
     for (run(); !p->failure && !is_live(p); run_until(INT64_MAX)) {

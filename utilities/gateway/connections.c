@@ -36,6 +36,7 @@ struct connection {
     uint8_t traffic_class;      /* The guest's. */
     bool is_answered;           /* The guest has its reply or rejection. */
     bool awaits_room;           /* To open its link. */
+    bool awaits_host;           /* As in struct queue_facts. */
     bool is_over;               /* For end_those_over(). */
     struct gateway_link shown;
 };
@@ -256,7 +257,7 @@ handle_request(const struct rdma_cm_event *event)
     c->max_fetches = MIN(guest->initiator_depth, MAX_FETCHES);
     c->traffic_class = event->id->route.num_paths
                        ? event->id->route.path_rec->traffic_class : 0;
-    c->is_answered = c->awaits_room = c->is_over = false;
+    c->is_answered = c->awaits_room = c->awaits_host = c->is_over = false;
     c->shown = (struct gateway_link) {
         .route = *route, .port = request.port, .queue = request.queue,
         .n_bytes = link_get_size(&request),
@@ -452,6 +453,7 @@ read_news(void)
         if (c->shown.is_live != facts.is_live || c->shown.ana != facts.ana) {
             c->shown.changed_ms = clock_now_ms();
         }
+        c->awaits_host = facts.awaits_host;
         c->shown.is_live = facts.is_live;
         c->shown.ana = facts.ana;
         if (c->shown.subsystem != facts.subsystem) {
@@ -465,6 +467,34 @@ read_news(void)
                 c->is_over = true;
             }
         }
+    }
+}
+
+/* Acts on the agent's answer for a host NQN, and asks for the next one. */
+static void
+run_hosts(void)
+{
+    const char *next = NULL;
+
+    FOR_EACH_CONNECTION (c) {
+        const char *nqn = c->awaits_host ? link_get_host(&c->link) : NULL;
+
+        if (!nqn || c->is_over) {
+            continue;
+        }
+        if (strncmp(nqn, config->nqn, sizeof config->nqn) != 0) {
+            next = !next || !strcmp(nqn, status.nqn) ? nqn : next;
+        } else if (config->refusal[0]) {
+            note_failure(&c->request, "%.*s", (int) sizeof config->refusal,
+                         config->refusal);
+            c->is_over = true;
+        } else {
+            c->awaits_host = false;
+            link_admit_host(&c->link);
+        }
+    }
+    if (next) {
+        memcpy(status.nqn, next, sizeof status.nqn);
     }
 }
 
@@ -495,6 +525,7 @@ connections_run(void)
     if (!eventfd_read(wake_fd, &n_wakes)) {
         read_news();
     }
+    run_hosts();
     for (uint32_t i = 0; config && i < config->n_routes; i++) {
         if (config->routes[i].is_ending) {
             finish_handover(&config->routes[i]);

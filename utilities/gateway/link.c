@@ -157,6 +157,7 @@ announce(struct link *link, const struct queue_facts *old, bool had_write)
     }
     if (now.is_live != old->is_live || now.ana != old->ana
         || now.subsystem != old->subsystem
+        || now.awaits_host != old->awaits_host
         || (link->is_quiescing && had_write && !has_write)) {
         link->has_news = true;
         eventfd_write(link->wake_fd, 1);
@@ -172,8 +173,11 @@ resume(void *link_)
     pthread_mutex_lock(&link->mutex);
     if (is_working(link)) {
         const struct queue_facts old = queue_get_facts(link->queue);
+        const char *violation = queue_resume(link->queue, clock_now_ns());
 
-        queue_resume(link->queue, clock_now_ns());
+        if (violation) {
+            fail(link, violation, "");
+        }
         announce(link, &old, false);
     }
     pthread_mutex_unlock(&link->mutex);
@@ -396,7 +400,8 @@ link_close(struct link *link)
     pthread_mutex_lock(&link->mutex);
     struct queue *queue = link->queue;
     link->queue = NULL;
-    link->has_failed = link->is_quiescing = link->has_news = false;
+    link->has_failed = link->is_quiescing = false;
+    link->has_news = false;
     pthread_mutex_unlock(&link->mutex);
 
     close_side(&link->array);
@@ -450,6 +455,22 @@ link_has_open_write(struct link *link)
     bool has_write = is_working(link) && queue_has_open_write(link->queue);
     pthread_mutex_unlock(&link->mutex);
     return has_write;
+}
+
+/* For an open link whose facts have said that it awaits that. */
+const char *
+link_get_host(const struct link *link)
+{
+    return queue_get_host(link->queue);
+}
+
+void
+link_admit_host(struct link *link)
+{
+    pthread_mutex_lock(&link->mutex);
+    queue_admit_host(link->queue);
+    pthread_mutex_unlock(&link->mutex);
+    resume(link);
 }
 
 /* Returns false unless the facts may have changed since the last call. */

@@ -20,6 +20,7 @@ enum {
 enum { ANA_N_GROUPS = 8, ANA_GROUPS = 16 };
 enum { GROUP_ID = 0, GROUP_N_IDS = 4, GROUP_STATE = 16, GROUP_SIZE = 32 };
 enum { CONNECT_SUBSYSTEM = 256, CONNECT_HOST = 512, NQN_SIZE = 256 };
+enum { CONNECT_SIZE = 1024, NQN_MAX_LENGTH = 223 };
 enum { REJECTION_STATUS = 2 };
 enum { RESPONSE_ID = 12, RESPONSE_STATUS = 14 };
 enum { IDENTITY_MDTS = 77, IDENTITY_IOCCSZ = 1792, IDENTITY_MSDBD = 1803 };
@@ -237,6 +238,23 @@ nvme_hash_subsystem(const uint8_t *connect_data, size_t size)
         }
     }
     return hash;
+}
+
+/* Returns the host NQN in the data of the Connect 'command', or NULL if the
+ * array might read another one there. */
+const char *
+nvme_get_host(const uint8_t command[NVME_COMMAND_SIZE],
+              const uint8_t *connect_data, size_t size)
+{
+    bool has_offset = command[SGL_TYPE] == TYPE_INLINE
+                      && get_le(command + SGL_ADDRESS, 8);
+
+    if (has_offset || size < CONNECT_SIZE) {
+        return NULL;
+    }
+
+    const char *host = (const char *) connect_data + CONNECT_HOST;
+    return host[0] && memchr(host, 0, NQN_MAX_LENGTH + 1) ? host : NULL;
 }
 
 /* Returns the status in the private data of an array's rejection, in words. */

@@ -78,6 +78,8 @@ uint32_t nvme_judge_ana(const uint8_t command[NVME_COMMAND_SIZE],
                         const uint8_t *log, size_t size);
 void nvme_limit_controller(uint8_t *identity, size_t size);
 uint64_t nvme_hash_subsystem(const uint8_t *connect_data, size_t size);
+const char *nvme_get_host(const uint8_t command[NVME_COMMAND_SIZE],
+                          const uint8_t *connect_data, size_t size);
 const char *nvme_explain_rejection(const uint8_t *private_data, size_t size);
 
 #endif /* gateway/nvme.h */

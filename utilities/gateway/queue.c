@@ -57,6 +57,7 @@ struct queue {
     uint64_t probed_ns;         /* When the last probe was posted. */
     bool is_probing;            /* That probe has not completed. */
 
+    char host[GATEWAY_NQN_SIZE];        /* Of Connect; empty before that. */
     struct queue_facts facts;
 };
 
@@ -294,8 +295,25 @@ pass(struct queue *q, struct io *io)
             io->command.is_inline);
 }
 
-/* Goes on with the commands that have waited for pages, or for the lease. */
-void
+/* Notes the host NQN of the Connect command of 'io'.  Returns false if the
+ * queue cannot have that.  The array can write the pool, but would deceive
+ * only itself. */
+static bool
+take_host(struct queue *q, const struct io *io)
+{
+    const char *host = nvme_get_host(command_data(q, io), payload(io),
+                                     io->size);
+
+    if (host && !q->host[0]) {
+        memcpy(q->host, host, strnlen(host, sizeof q->host - 1));
+        q->facts.awaits_host = true;
+    }
+    return host && !strncmp(host, q->host, sizeof q->host);
+}
+
+/* Goes on with the commands that have waited for pages, for the lease, or for
+ * the agent.  Returns as queue_complete(). */
+const char *
 queue_resume(struct queue *q, uint64_t now_ns)
 {
     struct pool_request *r = NULL;
@@ -305,14 +323,23 @@ queue_resume(struct queue *q, uint64_t now_ns)
         q->n_waiting--;
         start(q, LIST_ELEMENT(r, struct io, request));
     }
-    if (!list_is_empty(&q->ready) && check_lease(q)) {
-        LIST_FOR_EACH_SAFE (struct io, io, node, &q->ready) {
-            if (!q->is_quiescing || io->command.keeps_alive) {
-                list_remove(&io->node);
-                pass(q, io);
-            }
+    if (list_is_empty(&q->ready) || !check_lease(q)) {
+        return NULL;
+    }
+    LIST_FOR_EACH_SAFE (struct io, io, node, &q->ready) {
+        if (io->command.connects && !take_host(q, io)) {
+            return "the guest sent Connect without a host NQN, or with a "
+                   "second one";
+        }
+        if (q->facts.awaits_host) {
+            break;
+        }
+        if (!q->is_quiescing || io->command.keeps_alive) {
+            list_remove(&io->node);
+            pass(q, io);
         }
     }
+    return NULL;
 }
 
 static const char *
@@ -324,10 +351,7 @@ advance(struct queue *q)
            && !list_is_empty(&q->idle) && q->n_unanswered < q->config.depth) {
         violation = take_capsule(q);
     }
-    if (!violation) {
-        queue_resume(q, q->now_ns);
-    }
-    return violation;
+    return violation ? violation : queue_resume(q, q->now_ns);
 }
 
 static const char *
@@ -473,6 +497,20 @@ void
 queue_set_quiescing(struct queue *q, bool is_quiescing)
 {
     q->is_quiescing = is_quiescing;
+}
+
+/* Returns the host NQN of Connect, which stays once it is not empty. */
+const char *
+queue_get_host(const struct queue *q)
+{
+    return q->host;
+}
+
+/* Lets queue_resume() pass Connect. */
+void
+queue_admit_host(struct queue *q)
+{
+    q->facts.awaits_host = false;
 }
 
 bool

@@ -24,6 +24,8 @@
  * data all that time.  So the queue goes on probing then, and fails when it
  * has lost the guest (CM_MSG_FENCES).
  *
+ * Connect waits until the agent has admitted its host NQN.  A queue has one.
+ *
  * A capsule is copied out of its receive, which is posted again at once.  So a
  * deep queue needs no more than QUEUE_RECEIVES().  In a longer burst the
  * guest's QP gets an RNR NAK, and repeats its capsule later.
@@ -98,6 +100,7 @@ struct queue_config {
 /* What the agent is to know. */
 struct queue_facts {
     uint64_t subsystem;         /* nvme_hash_subsystem() of Connect, or 0. */
+    bool awaits_host;           /* For queue_admit_host(). */
     uint32_t ana;               /* As in struct gateway_link. */
 
     /* The guest's QP has acknowledged a response of success.  The first
@@ -109,10 +112,12 @@ struct queue *queue_create(const struct queue_config *);
 void queue_destroy(struct queue *);
 const char *queue_complete(struct queue *, enum queue_step, uint32_t index,
                            uint32_t size, uint64_t now_ns);
-void queue_resume(struct queue *, uint64_t now_ns);
+const char *queue_resume(struct queue *, uint64_t now_ns);
 const char *queue_watch(struct queue *, uint64_t now_ns, uint64_t *due_nsp);
 void queue_set_quiescing(struct queue *, bool is_quiescing);
 
+const char *queue_get_host(const struct queue *);
+void queue_admit_host(struct queue *);
 bool queue_has_open_write(const struct queue *);
 struct queue_facts queue_get_facts(const struct queue *);
 

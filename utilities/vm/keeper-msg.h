@@ -37,6 +37,8 @@ enum keeper_msg_type {
     KEEPER_SERVING,
     KEEPER_LEFT,                /* It has no session, and waits. */
     KEEPER_STAYS,               /* It has logged why. */
+    KEEPER_LINGERS,             /* After the signal to stop: it has left the
+                                 * port, and ends with QEMU. */
 };
 
 /* The slots below these are the device's: enum vm_slot. */

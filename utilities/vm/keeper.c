@@ -55,6 +55,10 @@ struct keeper {
     bool announced;             /* The program has said that it is ready. */
     uint64_t serving_ns;        /* Since when 'current' serves, or 0. */
     int n_crashes;
+
+    int stop_signal;            /* That has come, or 0. */
+    bool has_signalled;         /* 'current' has been sent it. */
+    bool lingers;               /* 'current' has answered with LINGERS. */
 };
 
 static const struct worker no_worker = { .fd = -1, .program_fd = -1 };
@@ -181,7 +185,7 @@ restart(struct keeper *k, int status)
     log_end(k, "the device", status);
     k->n_crashes = has_served ? 1 : k->n_crashes + 1;
     k->serving_ns = 0;
-    k->asked = false;
+    k->asked = k->has_signalled = false;
     if (k->n_crashes > MAX_CRASHES) {
         fatal(tool_failure, "port %s: the device keeps crashing; report this "
               "as a bug", k->port);
@@ -304,6 +308,8 @@ hear(struct keeper *k, struct worker *w)
         k->asked = false;
         k->owner = NULL;
         w->ready = true;
+    } else if (type == KEEPER_LINGERS) {
+        k->lingers = true;
     } else if (type == KEEPER_STAYS && k->asked) {
         k->asked = false;
         abandon_upgrade(k);
@@ -348,6 +354,7 @@ run_once(struct keeper *k)
 
     poll(fds, sizeof fds / sizeof fds[0], k->next.pid ? 1000 : -1);
     if (fds[0].revents) {
+        k->stop_signal = take_signal(waiting_stop_fd());
         return false;
     }
     if (fds[4].revents) {
@@ -405,11 +412,36 @@ discard_input(int fd)
     }
 }
 
-/* Passes 'signal_number' on, and returns an exit status.  A terminal or a
+/* QEMU would abort without its device.  So the worker only leaves the port,
+ * and outlives this process.  One that a terminal's signal has killed is
+ * replaced first.  Returns false if there is no QEMU, or at a second signal.
+ */
+static bool
+leave_qemu_a_worker(struct keeper *k)
+{
+    if (k->next.pid) {
+        abandon_upgrade(k);
+    }
+    while (k->slots[VM_SLOT_JOURNAL] >= 0 && !k->lingers) {
+        if (k->owner == &k->current && !k->has_signalled) {
+            k->has_signalled = true;
+            kill(k->current.pid, k->stop_signal);
+        }
+        if (!run_once(k)) {
+            break;
+        }
+    }
+    return k->lingers;
+}
+
+/* Passes the signal on, and returns an exit status.  A terminal or a
  * service manager may have sent it to the worker too, which then has died. */
 static int
-stop(struct keeper *k, int signal_number)
+stop(struct keeper *k)
 {
+    int signal_number = k->slots[VM_SLOT_JOURNAL] >= 0 ? SIGKILL
+                                                       : k->stop_signal;
+
     end_worker(k, &k->next, SIGKILL);
 
     int status = end_worker(k, &k->current, signal_number);
@@ -453,5 +485,5 @@ keeper_run(const struct keeper_config *config)
     while (run_once(&k)) {
         continue;
     }
-    return stop(&k, take_signal(waiting_stop_fd()));
+    return leave_qemu_a_worker(&k) ? EXIT_SUCCESS : stop(&k);
 }

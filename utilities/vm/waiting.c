@@ -72,7 +72,7 @@ handle_stop(int signal_number, siginfo_t *info, void *context)
 }
 
 /* Lets only the parent, at the other end of 'fd', stop this process in order,
- * which ends the VM's device for good.  While the parent lives, the signal of
+ * which takes the VM's port for good.  While the parent lives, the signal of
  * any other sender is a crash, so the parent replaces this process. */
 void
 waiting_obey_keeper(int fd)
@@ -101,6 +101,12 @@ int
 waiting_stop_fd(void)
 {
     return stop_fd;
+}
+
+bool
+waiting_is_to_stop(void)
+{
+    return poll(&(struct pollfd) { stop_fd, POLLIN }, 1, 0) > 0;
 }
 
 /* Lets 'fd' end all waits while it is readable, as a signal does. */

@@ -17,6 +17,7 @@
 void waiting_init(void);
 void waiting_obey_keeper(int fd);
 int waiting_stop_fd(void);
+bool waiting_is_to_stop(void);
 void waiting_end_also_by(int fd);
 
 bool waiting_for(int fd, int timeout_ms);

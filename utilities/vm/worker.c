@@ -4,6 +4,7 @@
 #include "vm/worker.h"
 
 #include <errno.h>
+#include <poll.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -26,6 +27,10 @@
 /* The agent may see the predecessor's session end a little late. */
 #define N_QUICK_TRIES 20
 #define QUICK_TRY_US 25000
+
+/* An agent's restart can take a port's socket away for a moment.  After so
+ * many tries the port counts as removed. */
+#define MAX_ABSENT 20
 
 #define RETRY_ACCEPT_MS 1000
 
@@ -75,6 +80,12 @@ stay(void *aux, const char *why)
     keeper_link_tell(KEEPER_STAYS);
 }
 
+static void
+left_port(void *aux)
+{
+    keeper_link_tell(KEEPER_LINGERS);
+}
+
 /* Opening a device.  A wait ends by a signal or by a word of the keeper. */
 
 /* Returns 0 if an agent listens at the port, else connect()'s error. */
@@ -103,6 +114,9 @@ open_device(void)
     int error = 0;
 
     ram_mappings_drop(&mappings);
+    if (waiting_is_to_stop()) {
+        return false;
+    }
     do {
         error = vm_device_open(&config, &dev);
     } while (error && waiting_retry(port, error, &last_error));
@@ -125,6 +139,7 @@ try_load(bool with_objects)
     int n_tries = 0;
     int error = 0;
 
+    config.lacks_port = waiting_is_to_stop();
     do {
         error = vm_device_load(&config, slots, with_objects, &dev);
     } while ((error == EUSERS || error == EEXIST)
@@ -134,15 +149,17 @@ try_load(bool with_objects)
 }
 
 /* Loads 'device', or exits.  Unless it is only a 'trial', waits for the port,
- * and gives up the guest's objects rather than QEMU.  Returns false if the
- * wait was ended. */
+ * and gives up the guest's objects, or a port that is gone, rather than QEMU.
+ * Returns false if the keeper has ended the wait. */
 static bool
 load_device(bool trial)
 {
     bool with_objects = true;
     int last_error = 0;
+    int n_absent = 0;
     int error = 0;
 
+    config.may_lack_port = false;
     while ((error = try_load(with_objects)) != 0) {
         const char *lasting = vm_device_explain(error);
 
@@ -153,9 +170,12 @@ load_device(bool trial)
             tool_log("port %s: the VM has lost its RDMA objects: %s; then "
                      "reload pvrdma-vm and reboot the guest", port, lasting);
             with_objects = false;
-        } else if (!waiting_retry(port, error, &last_error)) {
+        } else if (!waiting_retry(port, error, &last_error)
+                   && !waiting_is_to_stop()) {
             return false;
         }
+        n_absent = error == ENOENT ? n_absent + 1 : 0;
+        config.may_lack_port = n_absent >= MAX_ABSENT;
     }
     ram_mappings_drop(&mappings);
     return true;
@@ -241,14 +261,15 @@ serve(bool trial)
     return error;
 }
 
-/* Gives the VM back to the keeper.  If the keeper has died, this worker is the
- * only possible successor. */
+/* Gives the VM back to the keeper.  If the keeper has died or is ending, this
+ * worker is the only possible successor. */
 static void
 leave(void)
 {
     bool goes_on = true;
 
-    while (goes_on && !keeper_link_tell(KEEPER_LEFT)) {
+    while (goes_on && (waiting_is_to_stop()
+                       || !keeper_link_tell(KEEPER_LEFT))) {
         keeper_link_release(slots);
         waiting_end_also_by(-1);
         goes_on = slots[VM_SLOT_JOURNAL] >= 0 && serve(false) == ESHUTDOWN;
@@ -257,12 +278,15 @@ leave(void)
     keeper_close_slots(slots, VM_N_SLOTS);
 }
 
-/* Returns the keeper's next message, or 0 if the process is to stop. */
+/* Returns the keeper's next message, or 0 if the process is to stop.  A VM
+ * that the keeper has handed over before its signal comes first. */
 static uint32_t
 hear_keeper(void)
 {
+    struct pollfd keepers = { keeper.leave_fd, POLLIN };
+
     waiting_end_also_by(-1);
-    bool ok = waiting_for(keeper.leave_fd, -1);
+    bool ok = waiting_for(keeper.leave_fd, -1) || poll(&keepers, 1, 0) > 0;
     waiting_end_also_by(keeper.leave_fd);
     return ok ? keeper_msg_receive(keeper.leave_fd, slots) : 0;
 }
@@ -305,6 +329,7 @@ worker_run(const struct vm_config *options, int keeper_fd)
     config.waking_fds = &slots[KEEPER_SLOT_DOORBELLS];
     config.watchdog_fd = &slots[KEEPER_SLOT_WATCHDOG];
     config.inspector_fd = &slots[KEEPER_SLOT_INSPECTOR];
+    config.left_port = left_port;
     config.log = log_line;
     port = basename(config.port_dir);
     memset(slots, -1, sizeof slots);

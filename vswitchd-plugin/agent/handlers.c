@@ -104,7 +104,7 @@ check_hello(const struct session *s, const struct port_msg_hello *msg,
     if (msg->magic != PORT_MSG_MAGIC) {
         return EPROTO;
     }
-    if (msg->version_min > PORT_MSG_VERSION_FAULTS
+    if (msg->version_min > PORT_MSG_VERSION_IDS
         || msg->version_max < PORT_MSG_VERSION) {
         return EPROTONOSUPPORT;
     }
@@ -165,7 +165,7 @@ handle_hello(struct session *s, const struct port_msg_hdr *hdr, int fds[])
     memcpy(s->ticket_id, &uuid, sizeof s->ticket_id);
     struct port_msg_hello_reply reply = {
         .magic = PORT_MSG_MAGIC,
-        .version = MIN(msg->version_max, PORT_MSG_VERSION_FAULTS),
+        .version = MIN(msg->version_max, PORT_MSG_VERSION_IDS),
         .pins_slot = s->pins_slot,
         .session = s->id,
         .counters_rows = s->n_rows,
@@ -175,6 +175,7 @@ handle_hello(struct session *s, const struct port_msg_hdr *hdr, int fds[])
     if (hdr->flags & PORT_HELLO_VM) {
         vm_session_begin(s);
         s->vm->takes_settings = (hdr->flags & PORT_HELLO_SETTINGS) != 0;
+        s->vm->takes_port = msg->version_max >= PORT_MSG_VERSION_IDS;
         s->vm->takes_detail = (hdr->flags & PORT_HELLO_DETAIL) != 0;
         s->vm->takes_dhcp = (hdr->flags & PORT_HELLO_DHCP) != 0;
         reply.hdr.flags = hdr->flags & (PORT_HELLO_VM | PORT_HELLO_LEAVE);

@@ -7,6 +7,7 @@
 
 #include <stdlib.h>
 
+#include "base/fnv.h"
 #include "common/port-options.h"
 #include "common/setting.h"
 #include "common/value.h"
@@ -26,6 +27,20 @@ static const struct {
     { "socket-owner", NULL },
     { "trust", "none" },
 };
+
+/* Returns the id of a port, or 0 if it has neither the key nor a namespace.
+ * Any text is an id: one that is no such number counts by its hash. */
+uint64_t
+definition_get_id(const struct smap *external_ids, int64_t namespace_id)
+{
+    const char *text = smap_get(external_ids, DEFINITION_ID_KEY);
+    unsigned long long int id = namespace_id;
+
+    if (text && (!str_to_ullong(text, 16, &id) || !(id & INT64_MAX))) {
+        id = fnv_hash(text, strlen(text)) | 1;
+    }
+    return id & INT64_MAX;
+}
 
 /* Adds the option "dhcp" in the 'external_ids' of a port or group to
  * 'options', unless they have one.  A port therefore comes before its

@@ -15,6 +15,7 @@
  *
  * Thread-safety: pure functions. */
 
+#include <inttypes.h>
 #include <stddef.h>
 
 struct smap;
@@ -35,6 +36,18 @@ struct smap;
  * it complains of unknown keys with "pvrdma-". */
 #define DEFINITION_DHCP_KEY "guest-dhcp"
 
+/* The key of external_ids, in the cluster's Port and in the Interface, with
+ * the UUID of the domain for which vm-attach has defined the port. */
+#define DEFINITION_DOMAIN "pvrdma-domain"
+
+/* The key of external_ids, in the cluster's Port and in the Interface, that
+ * tells one definition of a name from the next.  A Port without it has its
+ * namespace as its id.  Ids have 63 bits, and are not 0. */
+#define DEFINITION_ID_KEY "definition-id"
+#define DEFINITION_ID_FMT "%016"PRIx64
+
+uint64_t definition_get_id(const struct smap *external_ids,
+                           int64_t namespace_id);
 void definition_add_dhcp(const struct smap *external_ids,
                          struct smap *options);
 const char *definition_merge(const struct smap *group, const struct smap *port,

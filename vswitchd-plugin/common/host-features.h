@@ -19,6 +19,7 @@
 #define HOST_FEATURE_SINCE_0_6 "fail-fast"
 #define HOST_FEATURE_GATEWAY "nvme-gateway"
 #define HOST_FEATURE_HANDOVER "gateway-handover"
+#define HOST_FEATURE_IDS "port-ids"
 #define HOST_FEATURE_TRANSPORT "hca-transport"
 
 #endif /* common/host-features.h */

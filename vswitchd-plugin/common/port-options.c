@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/nqn.h"
 #include "common/setting.h"
 #include "common/host-features.h"
 #include "common/value.h"
@@ -281,6 +282,28 @@ parse_fail_fast(const struct port_option *option OVS_UNUSED, const char *value,
     return value_parse_bool(value, &o->fail_fast);
 }
 
+static char *
+parse_host_nqn(const struct port_option *option OVS_UNUSED, const char *value,
+               struct port_options *o)
+{
+    struct ds list = DS_EMPTY_INITIALIZER;
+    char *copy = xstrdup(value), *save = NULL;
+    size_t n = 0;
+    bool ok = true;
+
+    for (char *s = strtok_r(copy, VALUE_SEPARATORS, &save); s && ok;
+         s = strtok_r(NULL, VALUE_SEPARATORS, &save)) {
+        ok = !strncasecmp(s, "nqn.", 4) && strlen(s) <= NQN_MAX_LENGTH
+             && ++n <= PORT_OPTIONS_MAX_NQNS;
+        nqn_put(&list, s);
+    }
+    free(copy);
+    o->host_nqns = ds_steal_cstr(&list);
+    return ok && n ? NULL
+           : xasprintf("must list 1 to %d NQNs, as a guest's "
+                       "/etc/nvme/hostnqn has one", PORT_OPTIONS_MAX_NQNS);
+}
+
 #define NUMBER(NAME, MEMBER, MIN, MAX)                                  \
     { NAME, parse_number, offsetof(struct port_options, MEMBER),        \
       sizeof(((struct port_options *) 0)->MEMBER) == 8, MIN, MAX }
@@ -314,6 +337,8 @@ static const struct port_option port_option_table[] = {
     { .name = "dhcp", .parse = parse_dhcp, .feature = HOST_FEATURE_SINCE_0_4 },
     { .name = "fail-fast", .parse = parse_fail_fast,
       .feature = HOST_FEATURE_SINCE_0_6 },
+    { .name = "host-nqn", .parse = parse_host_nqn,
+      .feature = HOST_FEATURE_IDS },
 };
 
 static const struct port_option *
@@ -580,6 +605,7 @@ void
 port_options_uninit(struct port_options *o)
 {
     free(o->companion);
+    free(o->host_nqns);
     free(o->direct_group);
     free(o->socket_owner);
     memset(o, 0, sizeof *o);

@@ -35,6 +35,7 @@ struct smap;
 #define PORT_OPTIONS_MAX_IPS 31
 
 #define PORT_OPTIONS_MAX_LISTEN 32
+#define PORT_OPTIONS_MAX_NQNS 16
 
 enum port_ids {
     PORT_IDS_AUTO,              /* As the hardware version allows. */
@@ -70,6 +71,7 @@ struct port_options {
     ovs_be32 dhcp_address;      /* The first IPv4 address in 'ips', or 0. */
     int dhcp_prefix;            /* Its prefix length; -1: not given. */
 
+    char *host_nqns;            /* A list of common/nqn.h, or NULL. */
     bool fail_fast;             /* Retry budgets run while TCP is silent. */
 
     /* Trust. */

@@ -12,6 +12,8 @@
 
 #include "base/clock.h"
 #include "endpoint/handover.h"
+#include "frontend/vm/journal/describe.h"
+#include "frontend/vm/journal/records.h"
 #include "frontend/vm/net/cm-proxy.h"
 #include "frontend/vm/net/nic.h"
 #include "frontend/vm/state/state.h"
@@ -97,6 +99,15 @@ handle_settings(void *dev_, uint32_t doorbells, uint32_t max_pause_us)
 }
 
 static void
+handle_port_change(void *dev_)
+{
+    struct vm_device *dev = dev_;
+
+    atomic_store(&dev->port_changed, true);
+    vm_device_wake(dev);
+}
+
+static void
 handle_miss(const struct bus *bus, uint64_t addr)
 {
     struct vm_device *dev = LIST_ELEMENT(bus, struct vm_device, memory.bus);
@@ -121,6 +132,7 @@ static const struct device_ops core_ops = {
     .neighbour = handle_neighbour,
     .hca_problem = handle_hca_problem,
     .settings = handle_settings,
+    .port_changed = handle_port_change,
     .dhcp = vm_dhcp_handle_lease,
     .left = quiesce_handle_answer,
     .vm = true,
@@ -130,8 +142,8 @@ static const struct device_ops core_ops = {
 
 /* Life cycle. */
 
-/* Makes a device that has only its session.  Stores it in '*devp', where it is
- * to be closed also on failure.  Returns as device_open(). */
+/* Makes an empty device.  Stores it in '*devp', where it is to be closed also
+ * on failure.  Returns 0 or a positive errno. */
 static int
 create(const struct vm_config *config, struct vm_device **devp)
 {
@@ -161,11 +173,18 @@ create(const struct vm_config *config, struct vm_device **devp)
     int error = dev->wake_fd < 0 ? errno : guest_memory_init(&dev->memory);
     int gsi_error = gsi_init(dev);
 
-    error = error ? error : gsi_error;
+    return error ? error : gsi_error;
+}
+
+/* Gives 'dev' its session.  Returns as device_open(). */
+static int
+open_port(struct vm_device *dev, const struct handover_wish *wish)
+{
+    int error = handover_open(dev->config.port_dir, wish, &core_ops, dev,
+                              &dev->core);
+
     if (!error) {
-        error = device_open(config->port_dir, &core_ops, dev, &dev->core);
-    }
-    if (!error) {
+        dev->port_id = handover_get_port(dev->core).id;
         vm_port_init(dev);
         vm_gid_map(dev);
         vm_port_report(dev);
@@ -190,6 +209,7 @@ vm_device_open(const struct vm_config *config, struct vm_device **devp)
 {
     int error = create(config, devp);
 
+    error = error ? error : open_port(*devp, &(struct handover_wish) { 0 });
     error = error ? error : journal_create(&(*devp)->journal);
     error = error ? error : vm_device_make_tables(*devp);
     error = error ? error : gsi_listen(*devp);
@@ -198,6 +218,32 @@ vm_device_open(const struct vm_config *config, struct vm_device **devp)
         vm_port_report(*devp);
     }
     return close_on_error(devp, error);
+}
+
+/* Objects need the agent, so a device without its port has none. */
+static int
+load(struct vm_device *dev, const int fds[VM_N_SLOTS], bool with_objects)
+{
+    struct records records = { .all = NULL };
+    void *log = NULL;
+    int error = succession_read(dev, fds, &log, &records);
+    const struct handover_wish wish = {
+        .port_id = state_get_port_id(&records, STATE_CLIENT),
+        .goes_on = dev->config.may_lack_port,
+        .has_left = dev->config.lacks_port,
+    };
+
+    error = error ? error : open_port(dev, &wish);
+    if (!error) {
+        struct device_attr attr;
+
+        device_get_attr(dev->core, &attr);
+        error = succession_load(dev, fds, &records,
+                                with_objects && attr.n_gids);
+    }
+    free(records.all);
+    free(log);
+    return error;
 }
 
 /* Makes the successor of a device that is closed or has crashed, from the
@@ -217,7 +263,7 @@ vm_device_load(const struct vm_config *config, const int fds[VM_N_SLOTS],
 
     for (int i = 0; i < 2 && error == ERESTART; i++) {
         error = create(config, devp);
-        error = error ? error : succession_load(*devp, fds, with_objects);
+        error = error ? error : load(*devp, fds, with_objects);
         close_on_error(devp, error);
     }
     return error;

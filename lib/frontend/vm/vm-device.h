@@ -89,6 +89,14 @@ struct vm_config {
      * device then reports.  NULL, or -1: there is no such process. */
     const int *watchdog_fd, *inspector_fd;
 
+    /* For vm_device_load(): the device goes on without its port if there is
+     * none of that name, or in any case. */
+    bool may_lack_port, lacks_port;
+
+    /* Unless this is NULL, a device that is to stop only gives its port up,
+     * and then calls this.  QEMU would abort without the device. */
+    void (*left_port)(void *aux);
+
     /* Takes a line for the operator, without a newline.  Any thread may call
      * it; the device limits the rate. */
     void (*log)(void *aux, const char *line);

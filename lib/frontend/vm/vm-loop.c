@@ -13,6 +13,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "endpoint/handover.h"
 #include "frontend/vm/net/cm-proxy.h"
 #include "frontend/vm/net/nic.h"
 #include "frontend/vm/vm-private.h"
@@ -217,6 +218,42 @@ run_carrier(struct vm_device *dev, struct pollfd sources[N_SOURCES])
     carrier_run_log(dev);
 }
 
+/* Keeps the port's id for a successor, and notices the port's loss. */
+static void
+follow_port(struct vm_device *dev)
+{
+    const struct handover_port port = handover_get_port(dev->core);
+
+    if (port.id != dev->port_id) {
+        dev->port_id = port.id;
+        journal_note_device(dev);
+    }
+    if (port.has_left && !dev->has_left_port) {
+        dev->has_left_port = true;
+        vm_device_log(dev, "the VM's port was deleted, and another has its "
+                      "name; the VM has no RDMA until QEMU is started again");
+    }
+}
+
+/* The program is to stop.  Returns 0, or ECANCELED if it does so at once. */
+static int
+run_stop(struct vm_device *dev, struct pollfd *source)
+{
+    if (!dev->config.left_port) {
+        return ECANCELED;
+    }
+    source->fd = -1;
+    dev->has_left_port = true;
+    if (!vm_device_is_frozen(dev)) {
+        vm_qp_fail_connected(dev);
+    }
+    handover_leave_port(dev->core);
+    vm_device_log(dev, "the device has left its port, and answers QEMU until "
+                  "that ends; the VM has no RDMA until QEMU is started again");
+    dev->config.left_port(dev->config.aux);
+    return 0;
+}
+
 /* Does what other threads have left.  Returns 0, or EFAULT if the connection
  * is to end. */
 static int
@@ -235,6 +272,9 @@ run_woken(struct vm_device *dev)
     }
     if (atomic_exchange(&dev->missed, false)) {
         vm_port_explain_miss(dev, atomic_load(&dev->missed_addr));
+    }
+    if (atomic_exchange(&dev->port_changed, false)) {
+        follow_port(dev);
     }
     if (atomic_exchange(&dev->gids_changed, false)) {
         vm_gid_map(dev);
@@ -268,6 +308,17 @@ note_death(struct vm_device *dev, struct pollfd *source,
     }
 }
 
+/* The keeper has ended, as it does after a stop. */
+static void
+tell_of_keeper(struct vm_device *dev)
+{
+    if (!dev->has_left_port) {
+        vm_device_log(dev, "the main process of pvrdma-vm has died, so the "
+                      "device cannot be reloaded or replaced; migrate the VM "
+                      "or shut it down, and start pvrdma-vm again");
+    }
+}
+
 /* Logs 'error' of the poller's start, if it is one, and returns it. */
 static int
 check_poller(struct vm_device *dev, int error)
@@ -284,11 +335,10 @@ check_poller(struct vm_device *dev, int error)
 static int
 begin_client(struct vm_device *dev, int fd)
 {
-    enum doorbells mode = dev->config.doorbells
-                          ? dev->config.doorbells
-                          : atomic_load(&dev->port_doorbells);
-    int error = poller_map(dev, mode ? mode : DOORBELLS_AUTO, -1);
+    int error = poller_map(dev, vm_port_get_doorbells(dev), -1);
 
+    handover_set_presence(dev->core, PORT_VM_WAITS);
+    vm_port_report(dev);
     vfu_init(&dev->server, fd, &dev->journal.head->stream);
     journal_start(dev);
     return check_poller(dev, error ? error : poller_start(&dev->poller));
@@ -338,10 +388,10 @@ end_client(struct vm_device *dev, int error)
  * connect to 'listen_fd' meanwhile.  'fd' is -1 after vm_device_load(), and
  * the others may be.  On return 'dev' can only be closed.
  *
- * Returns 0 when the client has left; ECANCELED when 'stop_fd' is readable;
- * ESHUTDOWN when the device was asked to leave and has, with or without a
- * client; or another positive errno, which it has logged, if the client is
- * broken. */
+ * Returns 0 when the client has left; ECANCELED when 'stop_fd' is readable,
+ * unless the configuration has 'left_port'; ESHUTDOWN when the device was
+ * asked to leave and has, with or without a client; or another positive errno,
+ * which it has logged, if the client is broken. */
 int
 vm_device_serve(struct vm_device *dev, int fd, int listen_fd,
                 int nic_listen_fd, int stop_fd)
@@ -379,7 +429,7 @@ vm_device_serve(struct vm_device *dev, int fd, int listen_fd,
             run_listener(dev, sources);
             run_nic_listener(dev, sources);
         }
-        error = sources[STOP].revents ? ECANCELED
+        error = sources[STOP].revents ? run_stop(dev, &sources[STOP])
                 : sources[WAKE].revents ? run_woken(dev) : 0;
         if (!error && sources[CLIENT].revents) {
             error = vfu_run(&dev->server);
@@ -396,9 +446,7 @@ vm_device_serve(struct vm_device *dev, int fd, int listen_fd,
         timeout_ms = vm_roce_run_timer(dev, timeout_ms);
         timeout_ms = command_run_held(dev, timeout_ms);
         if (!error && sources[LEAVE].revents && quiesce_read_request(dev)) {
-            vm_device_log(dev, "the main process of pvrdma-vm has died, so "
-                          "the device cannot be reloaded or replaced; migrate "
-                          "the VM or shut it down, and start pvrdma-vm again");
+            tell_of_keeper(dev);
             note_death(dev, &sources[LEAVE], PORT_VM_KEEPER);
         }
         note_death(dev, &sources[WATCHDOG], PORT_VM_WATCHDOG);

@@ -226,6 +226,10 @@ struct vm_device {
 
     _Atomic uint8_t port_doorbells;     /* enum doorbells: its option. */
 
+    /* As handover_get_port() said when the main loop last looked. */
+    uint64_t port_id;
+    bool has_left_port;
+
     struct vfu_server server;
     struct guest_memory memory;
     uint8_t pci_config[256];
@@ -258,6 +262,7 @@ struct vm_device {
     /* Work that other threads leave to the main loop. */
     _Atomic bool missed;        /* An access found nothing on the bus... */
     _Atomic uint64_t missed_addr;       /* ...at this address. */
+    _Atomic bool port_changed;  /* handover_get_port(). */
     _Atomic bool gids_changed;  /* The port's GIDs. */
     _Atomic bool hca_changed;   /* 'hca_problem' or 'roce_problem'. */
     _Atomic bool rings_broken;  /* Some QP is 'broken'. */
@@ -353,7 +358,9 @@ int command_replay(struct vm_device *, const struct abi_command *,
                    const struct vm_original *);
 
 /* port/vm-port.c */
+void vm_port_describe(const struct device_attr *, struct abi_caps *);
 void vm_port_init(struct vm_device *);
+enum doorbells vm_port_get_doorbells(struct vm_device *);
 bool vm_port_can_offer(const struct vm_device *, const struct abi_caps *);
 void vm_port_claim(struct vm_device *);
 void vm_port_report(struct vm_device *);
@@ -410,6 +417,7 @@ int vm_qp_destroy(struct vm_object *);
 void vm_qp_doorbell(struct vm_qp *, uint32_t bits);
 void vm_qp_reclaim(const struct vm_object *gone);
 void vm_qp_set_indices(struct vm_qp *, uint32_t send, uint32_t recv);
+void vm_qp_fail_connected(struct vm_device *);
 void vm_qp_fail_broken(struct vm_device *);
 void vm_qp_resume_absent(struct vm_device *);
 

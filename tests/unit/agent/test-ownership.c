@@ -403,7 +403,7 @@ static void
 save_vm(struct host *h, uint64_t image)
 {
     run_agent(h);
-    if (!mobility_prepare_save(&h->port, image)) {
+    if (!mobility_prepare_save(&h->port, image, NULL)) {
         h->port.vm_due = now + 5000;
         mobility_note_saved(&h->port);
         set_presence(h, PORT_VM_ABSENT);

@@ -85,6 +85,7 @@ hold(const struct queue_work *work)
                && bed.now_ns < bed.proven_ns + QUEUE_LEASE_NS);
     FUZZ_CHECK(!memcmp(c, sent.command, is_inline ? 64 : 24)
                && !memcmp(c + 40, sent.command + 40, 24));
+    FUZZ_CHECK(bed.has_admitted || c[0] != 0x7f || c[4] != 1);  /* Connect. */
     *h = (struct bed_held) { .data = memory[0] };
     memcpy(h->command, c, sizeof h->command);
     bed.n_passed++;
@@ -210,6 +211,10 @@ bed_run_guest(void)
     }
     if (work->step == QUEUE_FETCH) {
         put_marks(work->payload, work->payload_size, work->command->id);
+        if (work->payload_size >= 1024) {
+            work->payload[512] = 'n' + bed.other_host;
+            work->payload[513] = '\0';
+        }
     } else if (work->step == QUEUE_RESPOND) {
         FUZZ_CHECK(!memcmp(work->message + 12, &work->command->id, 2));
         bed.n_responses++;
@@ -272,15 +277,29 @@ run_pool(void)
     bed.is_woken = false;
     pool_wake(&bed.pool);
     if (bed.is_woken && !bed.violation) {
-        queue_resume(bed.queue, bed.now_ns);
+        bed.violation = queue_resume(bed.queue, bed.now_ns);
     }
     return bed.is_woken;
+}
+
+static bool
+run_agent(void)
+{
+    bool admits = !bed.violation && !bed.is_agent_late
+                  && queue_get_facts(bed.queue).awaits_host;
+
+    if (admits) {
+        bed.has_admitted = true;
+        queue_admit_host(bed.queue);
+        bed.violation = queue_resume(bed.queue, bed.now_ns);
+    }
+    return admits;
 }
 
 void
 bed_settle(void)
 {
-    while (bed_run_guest() || bed_run_array() || run_pool()) {
+    while (bed_run_guest() || bed_run_array() || run_pool() || run_agent()) {
         continue;
     }
 }

@@ -35,6 +35,9 @@ struct bed_held {
 extern struct bed {
     struct queue *queue;
     struct pool pool;           /* Starts with one segment. */
+    bool is_agent_late;         /* It admits no host NQN for now. */
+    bool has_admitted;
+    bool other_host;            /* The guest names a second host NQN. */
     bool is_woken;              /* The pool has asked for queue_resume(). */
     const char *violation;      /* After it, all steps do nothing. */
     uint64_t now_ns;

@@ -225,6 +225,34 @@ test_gateway_tells_its_subsystem(void)
 }
 
 static void
+test_gateway_passes_only_an_admitted_host(void)
+{
+    const uint8_t connect = 1;
+    uint8_t command[64] = { FABRICS, [4] = connect, [39] = INLINE };
+    uint8_t data[1024] = { [512] = 'a' };
+
+    CU_ASSERT(nvme_get_host(command, data, 1024) == (char *) &data[512]);
+    CU_ASSERT(!nvme_get_host(command, data, 1023));
+    command[24] = 8;            /* The array would read at this offset. */
+    CU_ASSERT(!nvme_get_host(command, data, 1024));
+    command[24] = 0;
+    memset(&data[512], 'a', 224);
+    CU_ASSERT(!nvme_get_host(command, data, 1024));
+
+    bed_start();
+    bed.is_agent_late = true;
+    send_keyed(FABRICS, connect, 1024);
+    CU_ASSERT(!bed.n_passed && !strcmp(queue_get_host(bed.queue), "n"));
+    bed.is_agent_late = false;
+    bed_settle();
+    CU_ASSERT(bed.n_passed == 1);
+    reply(0, FAILED, false);
+    bed.other_host = true;
+    send_keyed(FABRICS, connect, 1024);
+    CU_ASSERT(bed.violation && bed.n_passed == 1);
+}
+
+static void
 test_gateway_passes_no_late_write(void)
 {
     const uint8_t write[64] = { WRITE, [39] = INLINE };
@@ -399,6 +427,8 @@ main(void)
         { "large commands", test_gateway_does_not_starve_large_commands },
         { "segments", test_gateway_uses_a_new_segment },
         { "subsystems", test_gateway_tells_its_subsystem },
+        { "only an admitted host",
+          test_gateway_passes_only_an_admitted_host },
         { "no late write", test_gateway_passes_no_late_write },
         { "a lost guest", test_gateway_leaves_without_its_guest },
         { "quiescing", test_gateway_quiesces },

@@ -10,10 +10,13 @@
 #include <string.h>
 
 #include "base/text.h"
+#include "common/definition.h"
+#include "common/peer-list.h"
 #include "common/port-options.h"
 #include "common/value.h"
 #include "ctl/db/hostnames.h"
 #include "ctl/db/pvctl.h"
+#include "ctl/definitions/departed.h"
 #include "ctl/definitions/dhcp-setting.h"
 #include "ctl/definitions/inherit.h"
 #include "ctl/definitions/outcome.h"
@@ -384,6 +387,7 @@ cmd_portgroup_del(struct ctl_context *ctx)
         }
     }
     pvrec_port_group_verify_generation(group);
+    departed_add(group->switch_, PEER_LIST_GROUP, group->name);
     pvrec_port_group_delete(group);
 }
 
@@ -411,11 +415,29 @@ set_port_options(struct ctl_context *ctx, const struct pvrec_port *port,
     smap_destroy(&options);
 }
 
+/* A host's row may have the namespace of a definition that was deleted. */
+static void
+give_new_id(const struct pvrec_port *port)
+{
+    struct smap ids;
+
+    smap_clone(&ids, &port->external_ids);
+    if (!smap_get(&ids, DEFINITION_ID_KEY)) {
+        smap_add_format(&ids, DEFINITION_ID_KEY, DEFINITION_ID_FMT,
+                        random_uint64() >> 1 | 1);
+        pvrec_port_set_external_ids(port, &ids);
+    }
+    smap_destroy(&ids);
+}
+
 /* Applies 's' to 'port'.  Sets ctx->error on a mistake. */
 void
 define_set_port(struct ctl_context *ctx, const struct pvrec_port *port,
                 const struct settings *s)
 {
+    if (port->created_by[0]) {
+        give_new_id(port);
+    }
     pvctl_take_over_port(port);
     if (s->vlan >= 0) {
         pvrec_port_set_vlan(port, &s->vlan, 1);

@@ -177,7 +177,7 @@ find_obstacle(const struct pvrec_host *host,
         return xasprintf("the VM of port %s is saved or migrating, and may go "
                          "on here; wait for the end of that", b->port);
     }
-    if (is_open(b) && b->up) {
+    if (is_open(b) && pvctl_binding_may_be_used(b)) {
         return xasprintf("port %s is in use; migrate or stop its VM or "
                          "programs", b->port);
     }
@@ -191,7 +191,8 @@ find_obstacle(const struct pvrec_host *host,
         return xasprintf("port %s may have NVMe paths through it, and its own "
                          "host does not answer; see \"host-list\"", served);
     }
-    return vm && !(is_open(vm) && (vm->up || sset_contains(moving, served)))
+    return vm && !(is_open(vm) && (pvctl_binding_may_be_used(vm)
+                                   || sset_contains(moving, served)))
            ? xasprintf("port %s may have NVMe paths through it; a gateway "
                        "ends a minute after its last one", served)
            : NULL;

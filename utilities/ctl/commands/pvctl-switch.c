@@ -19,6 +19,7 @@
 #include "ctl/base/warnings.h"
 #include "ctl/commands/define.h"
 #include "ctl/definitions/clean.h"
+#include "ctl/definitions/departed.h"
 #include "ctl/definitions/outcome.h"
 #include "ctl/definitions/settings.h"
 #include "openvswitch/dynamic-string.h"
@@ -302,6 +303,9 @@ cmd_port_del(struct ctl_context *ctx)
                   "--force", name, host, SHELL_WORD(switch_),
                   SHELL_WORD(name));
         return;
+    }
+    if (!host) {
+        departed_add(switch_, "", name);
     }
     pvctl_port_delete(port);
 }

@@ -131,6 +131,7 @@ bool pvctl_port_allows(const struct pvrec_port *, const char *host);
 const struct pvrec_port_binding *
 pvctl_port_holder(const struct pvrec_port *);
 char *pvctl_port_claim_reasons(const struct pvrec_port *);
+bool pvctl_binding_may_be_used(const struct pvrec_port_binding *);
 const char *pvctl_binding_is_unfit(const struct pvrec_port *,
                                    const struct pvrec_port_binding *);
 

@@ -216,17 +216,16 @@ settings_are_options(const struct settings *s)
     return s->vlan < 0 && !s->host && !s->group && !s->has_peers;
 }
 
-/* Is 'sw' set to refuse changes that end traffic?  A wrong value counts as
- * true. */
+/* Does 'sw' refuse changes that end traffic?  It does unless an operator's
+ * value says no. */
 bool
 settings_protect_traffic(const struct pvrec_switch *sw)
 {
     const char *value = smap_get(&sw->options, SETTING_PROTECT_TRAFFIC);
     bool protect = true;
 
-    if (!value || sw->created_by[0]) {
-        return false;
+    if (value && !sw->created_by[0]) {
+        free(value_parse_bool(value, &protect));
     }
-    free(value_parse_bool(value, &protect));
     return protect;
 }

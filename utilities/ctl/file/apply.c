@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/definition.h"
 #include "common/gateway-keys.h"
 #include "common/roce-options.h"
 #include "common/uplink-options.h"
@@ -195,6 +196,11 @@ write_port(struct ctl_context *ctx, const struct statement *s,
     const struct pvrec_port *port = pvctl_port_find(s->switch_, s->name);
 
     if (port) {
+        const char *id = smap_get(&port->external_ids, DEFINITION_ID_KEY);
+
+        if (id) {
+            smap_add_once(&parts->external_ids, DEFINITION_ID_KEY, id);
+        }
         pvctl_clear_port(port);
     } else {
         port = define_insert_port(ctx, s->switch_, s->name);
@@ -359,6 +365,21 @@ check_keys(struct ctl_context *ctx)
     return !ctx->error;
 }
 
+/* Initializes 'list' with the export of the file's switches.  A port has its
+ * id there only if the file gives it one: without one it keeps what it has. */
+static void
+read_present(const struct ovsdb_idl *idl, struct statements *list)
+{
+    export_read(idl, &wanted.switches, list);
+    for (size_t i = 0; i < list->n; i++) {
+        const struct statement *s = statements_find(&wanted, list->all[i]);
+
+        if (!s || !smap_get(&s->settings, STATEMENT_ID)) {
+            smap_remove(&list->all[i]->settings, STATEMENT_ID);
+        }
+    }
+}
+
 static void
 cmd_apply(struct ctl_context *ctx)
 {
@@ -368,7 +389,7 @@ cmd_apply(struct ctl_context *ctx)
     pvctl_global(ctx);          /* Agents know the database by its UUID. */
     origin_clear();
     statements_uninit(&before);
-    export_read(ctx->idl, &wanted.switches, &before);
+    read_present(ctx->idl, &before);
     for (size_t i = 0; i < before.n; i++) {
         if (before.all[i]->row && !statements_find(&wanted, before.all[i])) {
             delete_row(before.all[i]);
@@ -463,7 +484,7 @@ apply_end(const struct ovsdb_idl *idl, struct ctl_command *commands, size_t n)
         if (commands[i].syntax->run == cmd_apply) {
             struct statements after;
 
-            export_read(idl, &wanted.switches, &after);
+            read_present(idl, &after);
             put_difference(&commands[i].output, &before, &after);
             statements_uninit(&after);
         }

@@ -142,8 +142,10 @@ add_switch(struct statements *list, const struct pvrec_switch *sw)
     smap_remove(&s->settings, STATEMENT_OPTIONS "pvrdma-path");
     smap_remove(&s->settings, STATEMENT_OPTIONS SETTING_PROTECT_TRAFFIC);
     put_optional(s, "path", smap_get(&sw->options, "pvrdma-path"));
-    put_optional(s, "protect-traffic",
-                 settings_protect_traffic(sw) ? "true" : NULL);
+    if (smap_get(&sw->options, SETTING_PROTECT_TRAFFIC)) {
+        smap_add(&s->settings, "protect-traffic",
+                 settings_protect_traffic(sw) ? "true" : "false");
+    }
     for (size_t i = 0; i < sw->n_hosts; i++) {
         statements_add(list, STATEMENT_HOST, sw->name, sw->hosts[i]);
     }
@@ -190,6 +192,9 @@ add_port(struct statements *list, const struct pvrec_port *port)
                                   port->name, port, &port->external_ids);
     char *hosts = port_hosts_format(port);
 
+    smap_remove(&s->settings, STATEMENT_ID);
+    smap_add_format(&s->settings, STATEMENT_ID, DEFINITION_ID_FMT,
+                    definition_get_id(&port->external_ids, port->namespace_));
     put_optional(s, "portgroup", port->port_group);
     put_optional(s, "host", hosts);
     free(hosts);

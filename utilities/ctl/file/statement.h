@@ -9,7 +9,7 @@
  *
  *     pvrdma-definition 1
  *
- *     switch dvs0 protect-traffic=true
+ *     switch dvs0 path=tcp
  *         host h1
  *         portgroup storage vlan=20
  *         port vm1 portgroup=storage host=h1 ip=10.0.20.1
@@ -45,6 +45,10 @@ struct ds;
 /* Prefixes of keys whose rest is a key of that column, letter for letter. */
 #define STATEMENT_EXTERNAL_IDS "external-ids:"
 #define STATEMENT_OPTIONS "options:"
+
+/* A port's id (common/definition.h), in a spelling that every release reads.
+ */
+#define STATEMENT_ID STATEMENT_EXTERNAL_IDS DEFINITION_ID_KEY
 
 /* In the order of a file. */
 enum statement_kind {

@@ -8,6 +8,7 @@
 #include <stdarg.h>
 #include <stdlib.h>
 
+#include "common/peer-list.h"
 #include "ctl/base/origin.h"
 #include "ctl/base/pvctl-options.h"
 #include "ctl/guard/guard.h"
@@ -69,6 +70,31 @@ change_find(struct change *c, enum finding kind, const char *port,
     }
     sset_add(ports, port);
     free(cause);
+}
+
+/* Returns the port or group of 'sw' that the peer 'item' names, or NULL. */
+const struct port_state *
+change_find_named(const struct switch_state *sw, const char *item)
+{
+    const char *group = peer_list_get_group(item);
+
+    return shash_find_data(group ? &sw->groups : &sw->ports,
+                           group ? group : item);
+}
+
+/* Does the change delete the port or group that the peer 'item' names?  A port
+ * that was made by hand outlives its row. */
+bool
+change_ends_owner(const struct change *c, const char *item)
+{
+    const struct port_state *was = change_find_named(c->old, item);
+    const struct port_state *is = change_find_named(c->new, item);
+
+    if (!was || was->by_hand || !is) {
+        return was && !was->by_hand;
+    }
+    return was->is_group ? !uuid_equals(&was->uuid, &is->uuid)
+                         : was->is_operators && was->id != is->id;
 }
 
 /* Returns the first 'max' of 'names' as a malloc()ed list. */

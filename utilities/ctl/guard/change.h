@@ -47,6 +47,9 @@ void change_warn(struct change *, const char *format, ...)
 void change_find(struct change *, enum finding, const char *port,
                  const char *cause_format, ...) OVS_PRINTF_FORMAT(4, 5);
 void change_take_findings(struct change *, enum finding, struct svec *);
+bool change_ends_owner(const struct change *, const char *item);
+const struct port_state *change_find_named(const struct switch_state *,
+                                           const char *item);
 char *change_join(const struct sset *, size_t max);
 
 void references_check(struct change *);

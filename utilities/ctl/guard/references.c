@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/text.h"
 #include "common/peer-list.h"
 #include "ctl/db/pvctl.h"
 #include "ctl/guard/change.h"
@@ -79,29 +80,24 @@ check_group(struct change *c, const struct port_state *port)
     }
 }
 
-/* Returns the port or group of 'sw' that the peer 'item' names, or NULL. */
-static const struct port_state *
-find_named(const struct switch_state *sw, const char *item)
-{
-    const char *group = peer_list_get_group(item);
-
-    return shash_find_data(group ? &sw->groups : &sw->ports,
-                           group ? group : item);
-}
-
 static void
 check_name(struct change *c, const struct port_state *owner, const char *item)
 {
-    const struct port_state *was = find_named(c->old, item);
+    const struct port_state *was = change_find_named(c->old, item);
 
-    if (find_named(c->new, item)) {
+    if (change_find_named(c->new, item)) {
         return;
     }
     if (was && snapshot_find_row(c->after, &was->uuid)) {
         change_refuse(c, &owner->uuid, "the peers of "PORT_STATE_FMT" have "
                       "the old name %s; " RENAME_REMEDY,
                       PORT_STATE_ARGS(owner), item);
-    } else if (was ? !was->by_hand : owner->wrote_peers || c->is_applied) {
+    } else if (change_ends_owner(c, item)) {
+        change_refuse(c, &owner->uuid, "the peers of "PORT_STATE_FMT" have "
+                      "the deleted %s, whose access a later owner of that "
+                      "name would get; take it off that list too",
+                      PORT_STATE_ARGS(owner), item);
+    } else if (!was && (owner->wrote_peers || c->is_applied)) {
         change_warn(c, "the peer %s of "PORT_STATE_FMT" matches nothing; "
                     "correct the name, or define such a port or port group",
                     item, PORT_STATE_ARGS(owner));
@@ -126,6 +122,25 @@ check_peers(struct change *c, const struct port_state *owner)
         has_new_form = has_new_form || strchr(item, '/');
     }
     return has_new_form && owner->wrote_peers;
+}
+
+/* The same for the lists that hosts have of their own. */
+static void
+check_host_peers(struct change *c, const struct port_state *owner)
+{
+    const struct smap_node *node;
+
+    SMAP_FOR_EACH (node, &owner->host_peers) {
+        if (change_ends_owner(c, node->key)) {
+            change_refuse(c, NULL, "host %s has the deleted %s among the "
+                          "peers of port %s, whose access a later owner of "
+                          "that name would get; first take it off there "
+                          "(ovs-vsctl set Interface %s "
+                          "other_config:pvrdma-allowed-peers=...)",
+                          node->value, node->key, owner->name,
+                          SHELL_WORD(owner->name));
+        }
+    }
 }
 
 static void
@@ -240,6 +255,7 @@ references_check(struct change *c)
     check_new_switch(c);
     SHASH_FOR_EACH (node, &c->new->ports) {
         check_group(c, node->data);
+        check_host_peers(c, node->data);
         has_new_forms = check_peers(c, node->data) || has_new_forms;
     }
     SHASH_FOR_EACH (node, &c->new->groups) {

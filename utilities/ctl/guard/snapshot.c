@@ -14,6 +14,7 @@
 #include "common/definition.h"
 #include "common/gateway-keys.h"
 #include "common/peer-list.h"
+#include "common/port-terms.h"
 #include "common/roce-options.h"
 #include "common/setting.h"
 #include "common/value.h"
@@ -154,6 +155,7 @@ add_state(struct snapshot *snapshot, const struct ovsdb_idl_row *row,
     smap_init(&state->options);
     sset_init(&state->bound_gids);
     smap_init(&state->partners);
+    smap_init(&state->host_peers);
     shash_add(state->is_group ? &sw->groups : &sw->ports, name, state);
     shash_add_nocopy(&snapshot->rows,
                      xasprintf(UUID_FMT, UUID_ARGS(&row->uuid)), state);
@@ -168,6 +170,7 @@ read_definition(struct port_state *state, const struct pvrec_port *port)
            : NULL);
 
     state->is_operators = true;
+    state->id = definition_get_id(&port->external_ids, port->namespace_);
     set_peers(state, port->allowed_peers, port->n_allowed_peers);
     state->inherits_peers = !inherit_owns_peers(port);
     state->wrote_peers = pvctl_column_is_written(
@@ -204,7 +207,8 @@ read_holder(struct port_state *state, const struct pvrec_port_binding *b,
     state->gateway_uplink = nullable_xstrdup(smap_get(&b->options,
                                                       GATEWAY_KEY_UPLINK));
     state->bound_vlan = (int) b->vlan;
-    state->in_use = b->up && sset_contains(in_use, key);
+    state->in_use = pvctl_binding_may_be_used(b)
+                    && sset_contains(in_use, key);
     free(key);
 }
 
@@ -263,6 +267,30 @@ add_partner(struct port_state *port, const char *partner, const char *path,
     }
 }
 
+/* 'b' is any binding of 'port'.  A saved VM waits also for a host that is off.
+ */
+static void
+read_binding(struct port_state *port, const struct pvrec_port_binding *b)
+{
+    bool is_alive = pvctl_host_alive(b->host);
+    bool is_defined = smap_get(&b->options, "defined");
+    struct sset peers;
+    const char *item;
+
+    port->by_hand = port->by_hand || !is_defined;
+    port->is_awaited = port->is_awaited || smap_get(&b->options, "saved")
+                       || (is_alive && smap_get(&b->options, "moving"));
+    if (is_alive && (!is_defined || smap_get(&b->options, PORT_TERMS_OWN_PEERS))
+        && !smap_get(&b->options, GATEWAY_KEY_FOR)) {
+        sset_from_delimited_string(
+            &peers, smap_get_def(&b->options, "allowed-peers", ""), ",");
+        SSET_FOR_EACH (item, &peers) {
+            smap_replace(&port->host_peers, item, b->host);
+        }
+        sset_destroy(&peers);
+    }
+}
+
 static void
 read_reports(struct snapshot *snapshot, const struct ovsdb_idl *idl)
 {
@@ -274,8 +302,8 @@ read_reports(struct snapshot *snapshot, const struct ovsdb_idl *idl)
     PVREC_PORT_BINDING_FOR_EACH (b, idl) {
         struct port_state *port = find_port(snapshot, b->switch_, b->port);
 
-        if (port && !smap_get(&b->options, "defined")) {
-            port->by_hand = true;
+        if (port) {
+            read_binding(port, b);
         }
 
         struct port_state *vm = port && port->gateway_for && port->in_use
@@ -323,8 +351,8 @@ read_switches(struct snapshot *snapshot, const struct ovsdb_idl *idl)
     PVREC_SWITCH_FOR_EACH (row, idl) {
         struct switch_state *sw = snapshot_get_switch(snapshot, row->name);
 
+        sw->protects_traffic = settings_protect_traffic(row);
         if (!row->created_by[0] && !sw->has_row) {
-            sw->protects_traffic = settings_protect_traffic(row);
             sw->path = nullable_xstrdup(smap_get(&row->options,
                                                  "pvrdma-path"));
             sset_add_array(&sw->hosts, row->hosts, row->n_hosts);
@@ -405,6 +433,7 @@ snapshot_uninit(struct snapshot *snapshot)
         free(state->gateway_uplink);
         sset_destroy(&state->bound_gids);
         smap_destroy(&state->partners);
+        smap_destroy(&state->host_peers);
     }
     SHASH_FOR_EACH (node, &snapshot->switches) {
         struct switch_state *sw = node->data;

@@ -41,6 +41,7 @@ struct port_state {
 
     /* The rest of its definition. */
     bool is_operators;          /* If not, it has none. */
+    uint64_t id;                /* As in common/definition.h. */
     char *group;                /* Or NULL. */
     char *host;                 /* Where it is defined to be, or NULL. */
     int vlan;                   /* -1: its host decides. */
@@ -60,6 +61,8 @@ struct port_state {
     int bound_vlan;             /* Its VLAN there. */
     struct sset bound_gids;     /* Its GIDs there. */
     bool in_use;                /* Has it a program or a VM? */
+    bool is_awaited;            /* By a VM that is saved or on its way? */
+    struct smap host_peers;     /* A host whose own list has it, by item. */
     struct smap partners;       /* The path to each port that it talks with. */
 };
 

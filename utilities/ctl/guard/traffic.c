@@ -20,8 +20,8 @@
 #include "ctl/guard/change.h"
 #include "util.h"
 
-/* Returns what 'old' is after the change, with no definition if its row is
- * gone. */
+/* Returns what 'old' is after the change, with no definition if that has
+ * ended. */
 static const struct port_state *
 get_new(const struct change *c, const struct port_state *old)
 {
@@ -32,7 +32,7 @@ get_new(const struct change *c, const struct port_state *old)
     };
     const struct port_state *new = shash_find_data(&c->new->ports, old->name);
 
-    return new ? new : &none;
+    return new && !change_ends_owner(c, old->name) ? new : &none;
 }
 
 /* Does the definition 'port' have the agent of 'host' keep the port? */
@@ -217,15 +217,30 @@ check_partners(struct change *c, const struct end *old, const struct end *new)
     return n;
 }
 
+/* Has 'to' all of the peers 'from' that outlive the change? */
+static bool
+keeps_peers(const struct change *c, const struct sset *from,
+            const struct sset *to)
+{
+    const char *item;
+
+    SSET_FOR_EACH (item, from) {
+        if (!peer_list_covers(to, item) && !change_ends_owner(c, item)) {
+            return false;
+        }
+    }
+    return true;
+}
+
 /* Does the change take away anything that the port could reach? */
 static bool
-narrows(const struct end *old, const struct end *new)
+narrows(const struct change *c, const struct end *old, const struct end *new)
 {
     const struct sset *from = old->defined->peers, *to = new->defined->peers;
     const char *pin = get_pin(new);
 
     return get_vlan(old) != get_vlan(new)
-           || (to && to != from && (!from || !is_subset(from, to)))
+           || (to && to != from && (!from || !keeps_peers(c, from, to)))
            || (pin && !nullable_string_is_equal(pin, get_pin(old))
                && (old->bound->has_tap
                    || !value_is_word(pin, old->bound->native_ids ? "hca"
@@ -304,7 +319,7 @@ check_reach(struct change *c, const struct port_state *port)
     if (has_natives && loses_natives(c, &new)) {
         change_find(c, FINDING_ENDS, port->name,
                     "native endpoints are put out of reach");
-    } else if (!knows_all && narrows(&old, &new)) {
+    } else if (!knows_all && narrows(c, &old, &new)) {
         change_find(c, FINDING_ENDS, port->name, "any connection that the new "
                     "VLAN, peers or path exclude");
     }
@@ -336,6 +351,11 @@ traffic_check(struct change *c)
         if (old->in_use && !old->gateway_for && !check_place(c, old, new)
             && !check_addresses(c, old, new)) {
             check_reach(c, old);
+        } else if (!old->in_use && old->is_awaited
+                   && change_ends_owner(c, old->name)) {
+            change_find(c, FINDING_ENDS, old->name,
+                        "removed while its VM is saved or moving");
+            sset_add(&warnings.codes, WARNINGS_PORT_IN_USE);
         }
     }
 }

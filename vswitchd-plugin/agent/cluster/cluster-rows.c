@@ -11,6 +11,7 @@
 
 #include "agent/cluster/cluster.h"
 #include "agent/cluster/definitions.h"
+#include "agent/cluster/host-nqns.h"
 #include "agent/cluster/realise.h"
 #include "agent/cluster/remote-ports.h"
 #include "agent/cluster/unused-rows.h"
@@ -19,8 +20,10 @@
 #include "agent/port/port.h"
 #include "agent/uplink/roce-uplinks.h"
 #include "agent/uplink/uplinks.h"
+#include "common/definition.h"
 #include "common/gateway-keys.h"
 #include "common/host-features.h"
+#include "common/port-terms.h"
 #include "openvswitch/shash.h"
 #include "ovsdb-idl.h"
 #include "ovsdb/pvrdma-idl.h"
@@ -241,6 +244,7 @@ sync_host(const struct rows *rows, const struct host_config *hc,
     smap_add(&features, HOST_FEATURE_TRANSPORT, "true");
     smap_add(&features, HOST_FEATURE_GATEWAY, "true");
     smap_add(&features, HOST_FEATURE_HANDOVER, "true");
+    host_nqns_add_features(&row->features, &features);
     witness_add_features(&features);
     realise_add_features(&features);
     roce_uplinks_add_features(&features);
@@ -391,6 +395,42 @@ fill_options(const struct port *port, struct smap *options)
     }
 }
 
+static void
+put_terms(const struct port *port, struct smap *options)
+{
+    if (port->defined && port->policy.restricted && !port->policy.is_copy) {
+        smap_add(options, PORT_TERMS_OWN_PEERS, "true");
+    }
+    if (!port->mobility.turn.number) {
+        return;
+    }
+    if (port->is_disabled) {
+        smap_add(options, PORT_TERMS_DISABLED, "true");
+    }
+    if (port_is_faulty(port)) {
+        smap_add(options, PORT_TERMS_FAULTY, "true");
+    }
+    if (!port->defined) {
+        port_terms_put_device(&port->options, options);
+    }
+}
+
+/* A saved VM outlives the host's run directory.  Until 'port' knows better, it
+ * has one if the options 'old' of its binding name its id. */
+static void
+put_saved(const struct port *port, const struct smap *old,
+          struct smap *options)
+{
+    char *id = xasprintf(DEFINITION_ID_FMT, port->port_id);
+
+    if (port->mobility.turn.image
+        || (!port->mobility.has_gone_on
+            && nullable_string_is_equal(smap_get(old, "saved"), id))) {
+        smap_add(options, "saved", id);
+    }
+    free(id);
+}
+
 /* Adds this host's turn to 'options'.  Returns why 'port' is down once those
  * are committed, or NULL. */
 static const char *
@@ -415,6 +455,8 @@ set_binding(const struct rows *rows, const struct pvrec_port_binding *row,
 
     snprintf(mac, sizeof mac, ETH_ADDR_FMT, ETH_ADDR_ARGS(port->id.mac));
     fill_options(port, &options);
+    put_terms(port, &options);
+    put_saved(port, &row->options, &options);
 
     const char *reason = put_turn(rows, row, port, &options);
     if (!is_new && (row->vlan != port->vlan || strcmp(row->mac, mac))) {

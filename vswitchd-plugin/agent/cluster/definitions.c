@@ -40,6 +40,7 @@ definitions_clear(void)
         smap_destroy(&d->options);
         free(d->path);
         free(d->peers);
+        free(d->domain);
         free(d->mistake);
         free(d->failure);
         free(d->stray_host);
@@ -120,6 +121,9 @@ add_port(const struct pvrec_port *row, const struct shash *groups)
     if (group) {
         definition_add_dhcp(&group->external_ids, &d->options);
     }
+    d->id = definition_get_id(&row->external_ids, row->namespace_);
+    d->domain = nullable_xstrdup(smap_get(&row->external_ids,
+                                          DEFINITION_DOMAIN));
     d->mistake = definition_check(d->name, &d->options, d->path);
     d->vlan = row->n_vlan ? *row->vlan : group ? group->vlan : 0;
 

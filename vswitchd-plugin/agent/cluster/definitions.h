@@ -32,10 +32,12 @@ struct definition {
     char *name;                 /* Of its Port and Interface. */
     char *bridge;               /* Its switch. */
     const char *type;           /* "pvrdma", "hca" or "roce". */
+    uint64_t id;                /* Of a port; see common/definition.h. */
     int64_t vlan;               /* 0: untagged. */
     struct smap options;        /* Its own over its group's. */
     char *path;                 /* NULL: the rules choose. */
     char *peers;                /* With commas between; NULL: everybody. */
+    char *domain;               /* Its DEFINITION_DOMAIN, or NULL. */
     char *mistake;              /* A sentence about wrong options, or NULL. */
     char *failure;              /* Why it cannot be realised, or NULL. */
     char *stray_host;           /* Its host, if the switch has no such host:

@@ -12,11 +12,13 @@
 #include "agent/cluster/claims.h"
 #include "agent/config/policy.h"
 #include "base/text.h"
+#include "common/definition.h"
 #include "common/setting.h"
 #include "openvswitch/shash.h"
 #include "openvswitch/vlog.h"
 #include "ovsdb/pvrdma-idl.h"
 #include "util.h"
+#include "uuid.h"
 
 VLOG_DEFINE_THIS_MODULE(pvrdma_logical_ports);
 
@@ -24,6 +26,7 @@ static struct vlog_rate_limit rl = VLOG_RATE_LIMIT_INIT(5, 5);
 
 static struct shash logical_ports = SHASH_INITIALIZER(&logical_ports);
 static bool gids_are_restricted;        /* Of any of them? */
+static struct uuid database;            /* Its Global row, or zeros. */
 static struct shash pins = SHASH_INITIALIZER(&pins);    /* By switch. */
 
 /* Ports are known by switch and name; neither has a tab. */
@@ -57,6 +60,7 @@ logical_ports_clear(void)
         sset_destroy(&lp->hosts);
         free(lp->requested_host);
         free(lp->group);
+        free(lp->domain);
     }
     shash_clear_free_data(&logical_ports);
     SHASH_FOR_EACH (node, &pins) {
@@ -166,7 +170,11 @@ add_row(const struct pvrec_port *row, const struct shash *switches)
     }
     free(lp->group);
     lp->group = nullable_xstrdup(row->port_group);
+    free(lp->domain);
+    lp->domain = nullable_xstrdup(smap_get(&row->external_ids,
+                                           DEFINITION_DOMAIN));
     lp->is_operators = true;
+    lp->definition_id = definition_get_id(&row->external_ids, row->namespace_);
     add_items(&lp->allowed_gids, row->allowed_gids, row->n_allowed_gids);
     add_items(&lp->allowed_peers, row->allowed_peers, row->n_allowed_peers);
     gids_are_restricted |= row->n_allowed_gids > 0;
@@ -217,6 +225,8 @@ logical_ports_update(struct ovsdb_idl *idl)
     const struct pvrec_switch *sw;
     const struct pvrec_port *row;
 
+    const struct pvrec_global *global = pvrec_global_first(idl);
+    database = global ? global->header_.uuid : UUID_ZERO;
     logical_ports_clear();
     PVREC_SWITCH_FOR_EACH (sw, idl) {
         add_pin(sw);
@@ -228,7 +238,22 @@ logical_ports_update(struct ovsdb_idl *idl)
     shash_destroy(&switches);
 }
 
-/* These two take NULL for 'lp'. */
+/* These three take NULL for 'lp'. */
+
+/* Is 'lp' a later definition than the one with 'id', whose Interface has
+ * 'mark' as DEFINITION_MARK? */
+bool
+logical_port_supersedes(const struct logical_port *lp, uint64_t id,
+                        const char *mark)
+{
+    const char *slash = mark ? strrchr(mark, '/') : NULL;
+    struct uuid source;
+
+    return lp && lp->definition_id && id && id != lp->definition_id && slash
+           && uuid_from_string(&source, slash + 1)
+           && uuid_equals(&source, &database);
+}
+
 bool
 logical_port_follows_vm(const struct logical_port *lp)
 {

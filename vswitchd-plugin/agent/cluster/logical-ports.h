@@ -31,6 +31,7 @@ struct shash;
 
 struct logical_port {
     uint64_t namespace_id;      /* 0: not known. */
+    uint64_t definition_id;     /* Of an operator's row; otherwise 0. */
     int vlan;                   /* -1: any. */
     struct sset allowed_gids;   /* In their one form.  Empty: any. */
     struct sset allowed_peers;  /* Empty: all. */
@@ -38,6 +39,7 @@ struct logical_port {
     struct sset hosts;          /* Among which it follows its VM; or empty. */
     bool has_all_hosts;         /* Were the switch's hosts put in for "*"? */
     char *group;                /* Its port group, or NULL. */
+    char *domain;               /* The UUID of vm-attach's, or NULL. */
     bool is_operators;          /* Has the database an operator's row? */
 };
 
@@ -59,6 +61,8 @@ const struct logical_port *logical_port_lookup(const char *bridge,
                                                const char *port);
 const struct switch_pin *switch_pin_lookup(const char *bridge);
 const struct sset *logical_port_get_peers(const struct logical_port *);
+bool logical_port_supersedes(const struct logical_port *, uint64_t id,
+                             const char *mark);
 bool logical_port_follows_vm(const struct logical_port *);
 bool logical_port_lists_host(const struct logical_port *, const char *host);
 bool logical_ports_restrict_gids(void);

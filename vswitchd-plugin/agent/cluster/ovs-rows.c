@@ -343,14 +343,42 @@ sync_interface_row(const struct ovsrec_interface *iface,
     }
 }
 
+/* Gives 'key' of the external_ids of 'iface' the 'value', or with NULL none.
+ */
+static void
+sync_external_id(const struct ovsrec_interface *iface, const char *key,
+                 const char *value, struct ds *what)
+{
+    if (nullable_string_is_equal(smap_get(&iface->external_ids, key), value)) {
+        return;
+    }
+    if (value) {
+        ovsrec_interface_update_external_ids_setkey(iface, key, value);
+    } else {
+        ovsrec_interface_update_external_ids_delkey(iface, key);
+    }
+    add_difference(what, key);
+}
+
+static void
+sync_identity(const struct ovsrec_interface *iface, const struct definition *d,
+              struct ds *what)
+{
+    char *id = d->id ? xasprintf(DEFINITION_ID_FMT, d->id) : NULL;
+
+    sync_external_id(iface, DEFINITION_ID_KEY, id, what);
+    sync_external_id(iface, DEFINITION_DOMAIN, d->domain, what);
+    free(id);
+}
+
 static uint32_t
 hash_definition(const struct pass *p, const struct definition *d,
                 const struct smap *options)
 {
     const char *const strings[] = { p->definitions->source, d->bridge, d->type,
-                                    d->path, d->peers };
+                                    d->path, d->peers, d->domain };
     const struct smap_node *node;
-    uint32_t hash = d->vlan;
+    uint32_t hash = hash_uint64_basis(d->id, d->vlan);
 
     SMAP_FOR_EACH (node, options) {
         hash += hash_string(node->key, hash_string(node->value, 0));
@@ -419,6 +447,7 @@ sync_definition(struct pass *p, const struct definition *d,
     }
     sync_port_row(port, d, &what);
     sync_interface_row(iface, d, &options, &what);
+    sync_identity(iface, d, &what);
     record(p, strcmp(d->type, "pvrdma") ? "uplink" : "port", d->name, hash,
            old ? ds_cstr(&what) : "created");
     smap_destroy(&options);
@@ -495,6 +524,19 @@ find_obstacle(const struct pass *p, const struct definition *d)
     return NULL;
 }
 
+/* Are the rows of 'o' those of an earlier definition of the name of 'd'?
+ * Another database may have the same one under a new id, as after a restore
+ * from a file without ids. */
+static bool
+is_superseded(const struct pass *p, const struct occupant *o,
+              const struct definition *d)
+{
+    const struct smap *ids = &o->port->interfaces[0]->external_ids;
+    uint64_t id = definition_get_id(ids, 0);
+
+    return o->marked && id && id != d->id && has_present_mark(p, ids);
+}
+
 static void
 sync_definitions(struct pass *p)
 {
@@ -506,11 +548,21 @@ sync_definitions(struct pass *p)
         if (!belongs_here(p, d)) {
             continue;
         }
+        const struct occupant *old = shash_find_data(&p->occupants, d->name);
+        if (old && shash_find_data(&p->chosen, d->name) == d
+            && is_superseded(p, old, d)) {
+            /* The next comparison creates the new port. */
+            ovsrec_bridge_update_ports_delvalue(old->bridge, old->port);
+            svec_add_nocopy(&p->result->changes, xasprintf(
+                "%s is removed: another definition has its name", d->name));
+            continue;
+        }
+
         char *obstacle = find_obstacle(p, d);
         if (obstacle) {
             report(p, "failed", d->bridge, d->name, obstacle);
         } else if (br) {
-            sync_definition(p, d, br, shash_find_data(&p->occupants, d->name));
+            sync_definition(p, d, br, old);
         }
     }
 }

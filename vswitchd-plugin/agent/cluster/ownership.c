@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "agent/cluster/claims.h"
+#include "common/port-terms.h"
 #include "openvswitch/shash.h"
 #include "ovsdb/pvrdma-idl.h"
 #include "smap.h"
@@ -28,7 +29,11 @@ ownership_clear(void)
     const struct shash_node *node = NULL;
 
     SHASH_FOR_EACH (node, &all) {
-        free(((struct ownership *) node->data)->holder);
+        struct ownership *o = node->data;
+
+        free(o->holder);
+        free(o->loss_elsewhere);
+        free(o->loss_here);
     }
     shash_clear_free_data(&all);
 }
@@ -68,6 +73,20 @@ turn_format(const struct turn *turn, struct smap *binding_options)
     put_flag(binding_options, "moving", turn->moving);
 }
 
+/* A port that is faulty on a host takes no VM there. */
+static void
+compare_terms(struct ownership *o, const struct pvrec_port_binding *own,
+              const struct pvrec_port_binding *other, bool is_holder)
+{
+    if (is_holder) {
+        o->loss_here = port_terms_find_loss(other, own);
+    }
+    if (o->holder_is_own && !o->loss_elsewhere
+        && !smap_get(&other->options, PORT_TERMS_FAULTY)) {
+        o->loss_elsewhere = port_terms_find_loss(own, other);
+    }
+}
+
 /* Notes the 'n' > 0 'bindings' of one port, and stores their turns in the
  * corresponding 'claims'.  Returns the holder's claim, or NULL. */
 const struct claim *
@@ -75,6 +94,7 @@ ownership_read(const struct pvrec_port_binding *const bindings[],
                struct claim claims[], size_t n, const char *requested_host,
                const char *own_name)
 {
+    const struct pvrec_port_binding *own = NULL;
     struct ownership *o = xzalloc(sizeof *o);
 
     for (size_t i = 0; i < n; i++) {
@@ -87,6 +107,7 @@ ownership_read(const struct pvrec_port_binding *const bindings[],
         bool is_own = !strcmp(claims[i].host, own_name);
 
         if (is_own) {
+            own = bindings[i];
             o->own = turn;
             o->own_counts = !claims[i].unfit;
         } else if (turn.wanted && !claims[i].unfit && !claims[i].dead) {
@@ -97,6 +118,12 @@ ownership_read(const struct pvrec_port_binding *const bindings[],
             o->holder_is_own = is_own;
             o->holder_is_dead = holder->dead;
             o->latest = turn;
+        }
+    }
+    for (size_t i = 0; own && i < n; i++) {
+        if (bindings[i] != own && !claims[i].unfit
+            && (!claims[i].dead || &claims[i] == holder)) {
+            compare_terms(o, own, bindings[i], &claims[i] == holder);
         }
     }
     shash_add_nocopy(&all, make_key(bindings[0]->switch_, bindings[0]->port),

@@ -53,6 +53,10 @@ struct ownership {
     struct turn own;            /* This host's. */
     bool own_counts;            /* This host has a binding that could hold. */
     bool wanted_elsewhere;      /* By a host that is alive. */
+
+    /* What the VM would lose on a move (common/port-terms.h), or NULL. */
+    char *loss_elsewhere;       /* From this host to some other. */
+    char *loss_here;            /* From the holder to this host. */
 };
 
 static inline bool

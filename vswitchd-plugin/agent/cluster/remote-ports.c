@@ -10,6 +10,7 @@
 #include <string.h>
 
 #include "agent/cluster/claims.h"
+#include "agent/cluster/host-nqns.h"
 #include "agent/cluster/last-policy.h"
 #include "agent/cluster/logical-ports.h"
 #include "agent/cluster/outage.h"
@@ -159,6 +160,7 @@ remote_ports_clear(void)
     sset_clear(&contenders);
     sset_clear(&rivals);
     remote_natives_clear();
+    host_nqns_clear();
     ownership_clear();
 }
 
@@ -698,6 +700,7 @@ remote_ports_update(struct ovsdb_idl *idl, const char *own_name,
     read_ports(idl, &contests, own_name, drained);
     read_gids(idl, &contests, own_name, drained);
     remote_natives_read(idl);
+    host_nqns_read(idl);
     free_contests(&contests);
 }
 

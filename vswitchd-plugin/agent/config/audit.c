@@ -69,6 +69,7 @@ audit_keys(const struct subject *s, const char *column, const struct smap *map)
 
         if (!strcmp(node->key, DEFINITION_MARK)
             || !strcmp(node->key, ROCE_TAP_MARK)
+            || !strcmp(node->key, DEFINITION_DOMAIN)
             || !strcmp(node->key, DEFINITION_PEERS)) {
             continue;           /* The agent's own, on any kind of row. */
         }

@@ -222,7 +222,10 @@ port_config_create(const struct ovsrec_open_vswitch *ovs,
 
     config->name = xstrdup(iface->name);
     config->bridge = xstrdup(br->name);
-    config->defined = smap_get(&iface->external_ids, DEFINITION_MARK);
+    config->mark = nullable_xstrdup(smap_get(&iface->external_ids,
+                                             DEFINITION_MARK));
+    config->defined = config->mark;
+    config->definition_id = definition_get_id(&iface->external_ids, 0);
     smap_clone(&config->options, good ? &good->options : &iface->options);
     config->options_error = good ? nullable_xstrdup(good->error) : NULL;
 
@@ -236,6 +239,7 @@ port_config_create(const struct ovsrec_open_vswitch *ovs,
     const char *copy = smap_get(&iface->external_ids, DEFINITION_PEERS);
     if (copy && config->defined && !config->policy.restricted) {
         policy_set_peers(&config->policy, copy);
+        config->policy.is_copy = true;
     }
     config->policy.is_protected = port->protected_;
     config->policing = policing_of(iface);
@@ -267,6 +271,7 @@ port_config_create(const struct ovsrec_open_vswitch *ovs,
                                       port->name));
     }
     if (iface->admin_state && !strcmp(iface->admin_state, "down")) {
+        config->is_disabled = true;
         set_problem(config, xasprintf("administratively down (ovs-ofctl "
                                       "mod-port %s %s up)",
                                       SHELL_WORD(br->name),
@@ -386,6 +391,7 @@ port_configs_clear(struct shash *configs)
 
         free(config->name);
         free(config->bridge);
+        free(config->mark);
         free(config->problem);
         free(config->options_error);
         smap_destroy(&config->options);

@@ -38,6 +38,9 @@ struct port_config {
     char *bridge;
     uint16_t vlan;
     bool defined;               /* Created from a central definition? */
+    uint64_t definition_id;     /* Its id; 0: not known. */
+    char *mark;                 /* Its DEFINITION_MARK, or NULL. */
+    bool is_disabled;           /* It is administratively down. */
     enum ovn_role ovn_role;     /* What it is to an ovn-controller. */
     char *problem;              /* Why it cannot be up, or NULL. */
     bool has_companion_mac;

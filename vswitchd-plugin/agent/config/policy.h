@@ -36,6 +36,7 @@ struct policy {
                                  * native endpoint?  (Bridge only.) */
     bool is_protected;          /* Port:protected, or its companion's. */
     bool restricted;            /* Does 'allowed_peers' count? */
+    bool is_copy;               /* Is that the definition's list? */
     struct sset allowed_peers;  /* As in common/peer-list.h. */
     struct pod_name pod;        /* The pod that the port belongs to. */
 };

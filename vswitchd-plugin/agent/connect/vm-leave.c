@@ -266,7 +266,8 @@ check(struct session *s, const struct port_msg_vm_leave *msg,
 {
     enum port_vm_answer answer = msg->step == PORT_VM_RELOAD
                                  ? PORT_VM_AGREED
-                                 : mobility_prepare_save(s->port, msg->image);
+                                 : mobility_prepare_save(s->port, msg->image,
+                                                         detail);
 
     return answer ? answer : check_session(s, detail);
 }
@@ -358,6 +359,7 @@ log_refusal(struct session *s, const struct port_msg_vm_leave *msg,
     vm->refused_at = now;
     if (vm->logged == hash
         || (msg->error != PORT_VM_PEER_AWAY
+            && msg->error != PORT_VM_OTHER_TERMS
             && now - vm->refused_since < PASSING_MS)) {
         return;
     }

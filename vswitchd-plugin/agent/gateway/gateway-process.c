@@ -91,11 +91,14 @@ static void
 copy_status(struct gateway_status *to, const struct gateway_status *packet)
 {
     size_t size = gateway_link_size(packet->version);
+    size_t offset = gateway_links_offset(packet->version);
 
-    memcpy(to, packet, offsetof(struct gateway_status, links));
+    memset(to->nqn, 0, sizeof to->nqn);
+    memcpy(to, packet, offset);
+    to->nqn[sizeof to->nqn - 1] = '\0';
     for (uint32_t i = 0; i < packet->n_links; i++) {
         to->links[i] = (struct gateway_link) { .is_live = 0 };
-        memcpy(&to->links[i], (const uint8_t *) packet->links + i * size,
+        memcpy(&to->links[i], (const uint8_t *) packet + offset + i * size,
                size);
     }
 }

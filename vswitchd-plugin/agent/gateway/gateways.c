@@ -12,6 +12,7 @@
 
 #include "agent/cluster/cluster.h"
 #include "agent/cluster/grace-period.h"
+#include "agent/cluster/host-nqns.h"
 #include "agent/cluster/last-policy.h"
 #include "agent/cluster/remote-hosts.h"
 #include "agent/cluster/remote-ports.h"
@@ -406,6 +407,31 @@ awaits_arrays(struct gateway *g)
     return g->awaits_arrays;
 }
 
+/* Answers the question of 'g' for a host NQN.  A new one changes the database,
+ * so it may have to wait. */
+static void
+judge_nqn(struct gateway *g, struct gateway_config *config)
+{
+    const char *nqn = g->process.status->nqn;
+    char *refusal = host_nqns_check(g->bridge, g->vm, nqn);
+    struct port *vm = gateways_find_vm(g);
+    bool is_new = !refusal && vm && host_nqns_is_new(vm, nqn);
+
+    ovs_strzcpy(config->refusal, refusal ? refusal : "",
+                sizeof config->refusal);
+    ovs_strzcpy(config->nqn, nqn, sizeof config->nqn);
+    if (is_new && token_bucket_withdraw(&g->changes, LOOK_MS)) {
+        host_nqns_add(vm, nqn);
+        port_remember(vm);
+        cluster_ports_changed();
+        poll_immediate_wake();
+    } else if (is_new) {
+        memset(config->nqn, 0, sizeof config->nqn);
+        due = MIN(due, time_msec() + LOOK_MS);
+    }
+    free(refusal);
+}
+
 /* A process keeps its routes while this agent does not know the VM's port or
  * the arrays. */
 static void
@@ -429,6 +455,7 @@ configure(struct gateway *g)
     gateway_routes_fill(&config, remote ? &remote->path : &local->path,
                         &g->port->path, g->uplink,
                         ended && g->retirement ? ended : "");
+    judge_nqn(g, &config);
     gateway_process_configure(&g->process, &config);
     free(key);
 }

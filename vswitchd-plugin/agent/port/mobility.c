@@ -80,7 +80,8 @@ derive_flags(struct port *port)
     LIST_FOR_EACH (s, node, &port->sessions) {
         if (s->greeted && !vm_session_leaves(s)) {
             runs |= s->vm && s->vm->presence == PORT_VM_RUNS;
-            used |= !s->vm || s->vm->presence != PORT_VM_ABSENT;
+            used |= !s->vm || (s->vm->presence != PORT_VM_ABSENT
+                               && s->vm->presence != PORT_VM_WAITS);
         }
     }
 
@@ -156,6 +157,7 @@ follow_database(struct port *port, const char *own_name)
     if (!o->holder_is_own
         && o->latest.number >= MAX(number, CLAIMS_FIRST_TURN)) {
         set_turn(port, number | 1, 0);
+        port->mobility.has_gone_on = true;
     } else if (number ? o->wanted_elsewhere && !own->in_use
                : !nullable_string_is_equal(lp->requested_host, own_name)) {
         set_turn(port, number | 1, own->image);
@@ -202,15 +204,20 @@ mobility_update(struct port *port, const char *own_name)
 
 /* Notes that the VM of 'port' is about to be saved as 'image', unless that is
  * 0.  The database has to store the number first, which shows that it would
- * also give the port back. */
+ * also give the port back.  The source does not know where the VM goes, so it
+ * names any host with other terms in 'detail'. */
 enum port_vm_answer
-mobility_prepare_save(struct port *port, uint64_t image)
+mobility_prepare_save(struct port *port, uint64_t image, struct ds *detail)
 {
     const struct turn *own = &port->mobility.turn;
     bool needs_database = follows_vm(port) && !turn_is_over(own);
 
     if (needs_database && !cluster_is_connected()) {
         return PORT_VM_NO_DATABASE;
+    }
+    if (needs_database && ownership_of(port)->loss_elsewhere) {
+        ds_put_cstr(detail, ownership_of(port)->loss_elsewhere);
+        return PORT_VM_OTHER_TERMS;
     }
     if (!image) {
         return PORT_VM_AGREED;
@@ -278,6 +285,10 @@ mobility_check_arrival(const struct port *port, uint64_t image,
                               port->name);
                 return PORT_VM_PORT_IN_USE;
             }
+            if (o->loss_here) {
+                ds_put_cstr(detail, o->loss_here);
+                return PORT_VM_OTHER_TERMS;
+            }
             if (!all_hosts_know_turns(port, detail)) {
                 return PORT_VM_OLD_HOST;
             }
@@ -295,6 +306,10 @@ void
 mobility_note_running(struct port *port)
 {
     set_turn(port, port->mobility.turn.number, 0);
+    if (!port->mobility.has_gone_on) {
+        port->mobility.has_gone_on = true;
+        cluster_ports_changed();
+    }
     if (port->mobility.turn.number) {
         derive_flags(port);
         port->path.moving = port_stands_by(port) && port->mobility.turn.moving;

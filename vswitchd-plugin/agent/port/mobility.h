@@ -34,6 +34,7 @@ struct mobility {
     struct turn turn;
     char *reason;               /* Why the turn keeps it down, or NULL. */
     char *holder;               /* The host that had it last, or NULL. */
+    bool has_gone_on;           /* Its VM has run since the agent's start. */
 
     /* In time_msec(). */
     long long int used_until;   /* It counts as in use. */
@@ -45,7 +46,8 @@ void mobility_update(struct port *, const char *own_name);
 void mobility_run(void);
 void mobility_wait(const struct port *);
 
-enum port_vm_answer mobility_prepare_save(struct port *, uint64_t image);
+enum port_vm_answer mobility_prepare_save(struct port *, uint64_t image,
+                                          struct ds *detail);
 void mobility_note_saved(struct port *);
 enum port_vm_answer mobility_check_arrival(const struct port *, uint64_t image,
                                            struct ds *detail);

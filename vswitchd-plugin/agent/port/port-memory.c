@@ -24,6 +24,9 @@ VLOG_DEFINE_THIS_MODULE(pvrdma_port_memory);
 
 #define COMPANION "companion"
 #define COMPANION_MAC "companion_mac"
+#define FORMER_ID "former_id"
+#define HOST_NQNS "host_nqns"
+#define ID "id"
 #define IMAGE "image"
 #define REFUSED "refused"
 #define TURN "turn"
@@ -60,7 +63,7 @@ get_number(const struct json *json, const char *key)
     return member && member->type == JSON_INTEGER ? json_integer(member) : 0;
 }
 
-/* Fills '*memory', of which the caller frees 'companion', with what is known
+/* Fills '*memory', whose strings the caller frees, with what is known
  * of 'port'. */
 void
 port_memory_load(const char *port, struct port_memory *memory)
@@ -77,6 +80,11 @@ port_memory_load(const char *port, struct port_memory *memory)
         memory->refused = refused && refused->type == JSON_TRUE;
         memory->turn = get_number(json, TURN);
         memory->image = get_number(json, IMAGE);
+        memory->id = get_number(json, ID);
+        memory->former_id = get_number(json, FORMER_ID);
+        if (get_string(json, HOST_NQNS)[0]) {
+            memory->host_nqns = xstrdup(get_string(json, HOST_NQNS));
+        }
         if (eth_addr_from_string(get_string(json, COMPANION_MAC),
                                  &memory->companion_mac)) {
             memory->companion = xstrdup(get_string(json, COMPANION));
@@ -122,11 +130,19 @@ port_memory_save(const char *port, const struct port_memory *memory)
     int error = 0;
 
     if (memory->refused || memory->for_vm || memory->companion
-        || memory->turn || memory->image) {
+        || memory->turn || memory->image || memory->id || memory->host_nqns) {
         struct json *json = json_object_create();
         if (memory->turn || memory->image) {
             json_object_put(json, TURN, json_integer_create(memory->turn));
             json_object_put(json, IMAGE, json_integer_create(memory->image));
+        }
+        if (memory->id) {
+            json_object_put(json, ID, json_integer_create(memory->id));
+            json_object_put(json, FORMER_ID,
+                            json_integer_create(memory->former_id));
+        }
+        if (memory->host_nqns) {
+            json_object_put_string(json, HOST_NQNS, memory->host_nqns);
         }
         if (memory->refused) {
             json_object_put(json, REFUSED, json_boolean_create(true));

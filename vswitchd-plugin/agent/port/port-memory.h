@@ -13,7 +13,8 @@
  * can write:
  *
  *     {"companion": "tap1", "companion_mac": "02:...", "refused": true,
- *      "vm": true, "turn": 3, "image": 4711}
+ *      "vm": true, "turn": 3, "image": 4711, "id": 17, "former_id": 5,
+ *      "host_nqns": "nqn.2027-01.example:a,nqn.2027-01.example:b"}
  *
  * Place: agent/port/port.c.  A file that is no such thing counts as none. */
 
@@ -27,6 +28,8 @@ struct port_memory {
     bool refused;               /* Another port was left one of its GIDs. */
     bool for_vm;                /* It has, or last had, a trusted VM. */
     uint64_t turn, image;       /* As in agent/cluster/ownership.h. */
+    uint64_t id, former_id;     /* The last two that a VM was told. */
+    char *host_nqns;            /* Owned; as in struct port. */
     char *companion;            /* Owned; NULL: it had no MAC from one. */
     struct eth_addr companion_mac;
 };

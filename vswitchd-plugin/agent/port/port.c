@@ -22,6 +22,7 @@
 #include "agent/port/session.h"
 #include "agent/port/vm-session.h"
 #include "agent/uplink/uplinks.h"
+#include "base/fnv.h"
 #include "base/text.h"
 #include "openvswitch/dynamic-string.h"
 #include "openvswitch/json.h"
@@ -29,16 +30,9 @@
 #include "openvswitch/vlog.h"
 #include "timeval.h"
 #include "util.h"
+#include "wire/port-msg-vm.h"
 
 VLOG_DEFINE_THIS_MODULE(pvrdma_port);
-
-/* Device attributes that no option changes. */
-#define PORT_MAX_MSG_SIZE (1u << 30)
-#define PORT_MAX_INLINE 512
-#define PORT_MAX_SGE 32
-#define PORT_MAX_QP_WR 32768
-#define PORT_MAX_CQE 4194303
-#define PORT_MTU 4096
 
 #define CALL_TOKENS 1000        /* Of the bucket, for one message. */
 #define MEND_MS 1000            /* Between two attempts at a socket. */
@@ -62,6 +56,9 @@ port_create(const char *name, uint32_t first_qpn)
     free(bad_name);
     port->refused = memory.refused;
     port->for_vm = memory.for_vm;
+    port->told_id = memory.id;
+    port->former_id = memory.former_id;
+    port->host_nqns = memory.host_nqns;
     port->mobility.turn.number = memory.turn;
     port->mobility.turn.image = memory.image;
     if (memory.image) {
@@ -90,6 +87,9 @@ port_remember(struct port *port)
         .for_vm = port->for_vm,
         .turn = port->mobility.turn.number,
         .image = port->mobility.turn.image,
+        .id = port->told_id,
+        .former_id = port->former_id,
+        .host_nqns = port->host_nqns,
         .companion = port->has_companion_mac ? port->companion : NULL,
         .companion_mac = port->companion_mac });
 }
@@ -126,6 +126,8 @@ port_destroy(struct port *port, bool remove_socket)
     mobility_uninit(&port->mobility);
     rate_limit_uninit(&port->limit);
     separation_uninit(&port->separation);
+    free(port->mark);
+    free(port->host_nqns);
     free(port->options_key);
     free(port->companion);
     free(port->config_error);
@@ -293,6 +295,44 @@ follow_companion(struct port *port, const struct port_config *config)
     port_remember(port);
 }
 
+/* Has the cluster a later definition of the name of 'port'?  The port is about
+ * to be removed then, and must get nothing of that definition. */
+bool
+port_is_superseded(const struct port *port)
+{
+    return logical_port_supersedes(
+        logical_port_lookup(port->bridge, port->name), port->port_id,
+        port->mark);
+}
+
+/* A port that is made by hand has no definition.  One that is made again for
+ * the same tenant has the same switch, VLAN and addresses. */
+static uint64_t
+derive_id(const struct port *port)
+{
+    const uint64_t parts[] = {
+        fnv_hash(port->bridge, strlen(port->bridge)), port->vlan,
+        fnv_hash(port->id.gids, port->id.n_gids * sizeof *port->id.gids),
+    };
+
+    return fnv_hash(parts, sizeof parts) | PORT_VM_ID_BY_HAND;
+}
+
+/* What a VM's device is told of the options of its port. */
+struct offer {
+    uint32_t doorbells, max_pause_us, fail_fast;
+    uint32_t hw_version, max_qp, max_cq, max_mr;
+};
+
+static struct offer
+get_offer(const struct port_options *o)
+{
+    return (struct offer) {
+        o->doorbells, o->max_pause_us, o->fail_fast,
+        o->hw_version, o->shown_max_qp, o->shown_max_cq, o->max_mr,
+    };
+}
+
 /* Puts a centrally defined 'port' into the VLAN that the cluster has for it,
  * without waiting for its tag.  Ports that change their VLAN together thus
  * never lose each other.  Returns true if that is another VLAN. */
@@ -302,7 +342,8 @@ port_follow_vlan(struct port *port)
     const struct logical_port *lp
         = port->defined ? logical_port_lookup(port->bridge, port->name) : NULL;
 
-    if (!lp || lp->vlan < 0 || lp->vlan == port->vlan) {
+    if (!lp || lp->vlan < 0 || lp->vlan == port->vlan
+        || port_is_superseded(port)) {
         return false;
     }
     port->vlan = lp->vlan;
@@ -319,9 +360,8 @@ port_configure(struct port *port, const struct port_config *config,
     struct identity old_id = port->id;
     uint16_t old_vlan = port->vlan;
     bool moved = strcmp(port->bridge, config->bridge) != 0;
-    enum doorbells old_doorbells = port->options.doorbells;
-    uint32_t old_pause_us = port->options.max_pause_us;
-    bool old_fail_fast = port->options.fail_fast;
+    const struct offer old_offer = get_offer(&port->options);
+    uint64_t old_port_id = port->port_id;
     char *old_group = nullable_xstrdup(port->options.direct_group);
     bool owner_changed = update_options(port, config);
     bool regrouped = !nullable_string_is_equal(old_group,
@@ -342,6 +382,10 @@ port_configure(struct port *port, const struct port_config *config,
         host_key_port_id(key, "", port->name, port->ticket_id);
     }
     port->defined = config->defined;
+    port->port_id = config->definition_id;
+    free(port->mark);
+    port->mark = nullable_xstrdup(config->mark);
+    port->is_disabled = config->is_disabled;
     port->separation.role = config->ovn_role;
     port->vlan = config->vlan;
     port_follow_vlan(port);
@@ -362,6 +406,7 @@ port_configure(struct port *port, const struct port_config *config,
         }
         identity_init(&port->id, port->bridge, port->name, &port->options,
                       port->has_companion_mac ? &port->companion_mac : NULL);
+        port->port_id = port->defined ? port->port_id : derive_id(port);
         if (port->calls.burst) {
             token_bucket_set(&port->calls, rate, burst);
         } else {
@@ -369,10 +414,11 @@ port_configure(struct port *port, const struct port_config *config,
         }
         update_socket(port, owner_changed);
     }
+
+    const struct offer offer = get_offer(&port->options);
     return (moved || regrouped || port->vlan != old_vlan
-            || port->options.doorbells != old_doorbells
-            || port->options.max_pause_us != old_pause_us
-            || port->options.fail_fast != old_fail_fast
+            || port->port_id != old_port_id
+            || memcmp(&old_offer, &offer, sizeof offer)
             || memcmp(&old_id, &port->id, sizeof old_id));
 }
 

@@ -79,6 +79,8 @@ struct port {
     char *bridge;
     uint16_t vlan;
     bool defined;               /* Created from a central definition? */
+    char *mark;                 /* As in struct port_config, as is the next. */
+    bool is_disabled;
     bool configured;            /* Were the options ever all right? */
     struct port_options options;
     char *options_key;          /* The options as one string. */
@@ -102,6 +104,10 @@ struct port {
     bool has_companion_mac;     /* As in struct port_config, or before. */
     struct eth_addr companion_mac;
     struct identity id;
+    uint64_t port_id;           /* As in struct port_msg_vm_port. */
+    uint64_t told_id, former_id;        /* The last two that a VM was told. */
+    char *host_nqns;            /* That its VM has used, the latest last, with
+                                 * commas; or NULL.  See host-nqns.h. */
     uint64_t namespace_id;
     uint8_t ticket_id[TICKET_ID_SIZE];
     struct path_port path;      /* For the path decision; borrows. */
@@ -238,6 +244,7 @@ void port_destroy(struct port *, bool remove_socket);
 bool port_configure(struct port *, const struct port_config *,
                     const struct host_key *);
 void port_remember(struct port *);
+bool port_is_superseded(const struct port *);
 bool port_follow_vlan(struct port *);
 void port_set_conflict(struct port *, char *conflict);
 bool port_check_vm(struct port *);

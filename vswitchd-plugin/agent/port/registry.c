@@ -421,8 +421,11 @@ update_loss(struct port *port)
     const struct logical_port *lp = logical_port_lookup(port->bridge,
                                                         port->name);
     const uint8_t (*gids)[16] = (const uint8_t (*)[16]) port->id.gids;
-    char *denial = lp ? logical_port_check(lp, port->name, port->vlan, gids,
-                                           port->id.n_gids) : NULL;
+    char *denial = !lp ? NULL
+                   : port_is_superseded(port)
+                   ? xstrdup("it was deleted, and another port has its name")
+                   : logical_port_check(lp, port->name, port->vlan, gids,
+                                        port->id.n_gids);
 
     /* After a restart the port's list of hosts may come after its bindings. */
     bool too_early = port->mobility.turn.number

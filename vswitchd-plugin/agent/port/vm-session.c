@@ -119,8 +119,25 @@ vm_session_begin(struct session *s)
     vm_session_check_port(s->port);
 }
 
-/* Sends VM_SETTINGS and VM_DHCP to 's', if it is a VM's device that knows
- * them. */
+static void
+tell_port(struct session *s)
+{
+    struct port *port = s->port;
+
+    if (port->port_id && port->port_id != port->told_id) {
+        port->former_id = port->told_id;
+        port->told_id = port->port_id;
+        port_remember(port);
+    }
+
+    struct port_msg_vm_port msg = { .id = port->port_id,
+                                    .former_id = port->former_id };
+    port_msg_init(&msg.hdr, PORT_MSG_VM_PORT, sizeof msg, 0);
+    session_send(s, &msg, sizeof msg, NULL, 0);
+}
+
+/* Sends VM_PORT, VM_SETTINGS and VM_DHCP to 's', if it is a VM's device that
+ * knows them. */
 void
 vm_session_tell_settings(struct session *s)
 {
@@ -129,6 +146,9 @@ vm_session_tell_settings(struct session *s)
         .max_pause_us = s->port->options.max_pause_us,
     };
 
+    if (s->vm && s->vm->takes_port) {
+        tell_port(s);
+    }
     if (s->vm && s->vm->takes_settings) {
         port_msg_init(&msg.hdr, PORT_MSG_VM_SETTINGS, sizeof msg, 0);
         session_send(s, &msg, sizeof msg, NULL, 0);

@@ -27,6 +27,7 @@ struct session;
 
 struct vm_session {
     bool takes_settings;        /* It knows VM_SETTINGS. */
+    bool takes_port;            /* It knows VM_PORT. */
     bool takes_detail;          /* It knows VM_DETAIL. */
     bool takes_dhcp;            /* It knows VM_DHCP. */
     bool leaves;                /* Its VM_LEAVE was accepted. */

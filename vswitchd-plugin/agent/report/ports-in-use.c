@@ -10,6 +10,8 @@
 
 #include "agent/port/port.h"
 #include "agent/port/registry.h"
+#include "agent/port/session.h"
+#include "agent/port/vm-session.h"
 #include "openvswitch/poll-loop.h"
 #include "ovsdb/pvrdma-idl.h"
 #include "sset.h"
@@ -21,6 +23,20 @@ static struct sset current = SSET_INITIALIZER(&current);
 static bool was_resuming;               /* At the last update(). */
 static long long int rest_until;        /* In time_msec(). */
 
+/* A device without a QEMU is no use. */
+static bool
+is_in_use(const struct port *port)
+{
+    const struct session *s = NULL;
+
+    LIST_FOR_EACH (s, node, &port->sessions) {
+        if (!s->vm || s->vm->presence != PORT_VM_ABSENT) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static bool
 is_outdated(void)
 {
@@ -28,7 +44,7 @@ is_outdated(void)
     size_t n = 0;
 
     REGISTRY_FOR_EACH_PORT (port) {
-        if (port->n_sessions) {
+        if (is_in_use(port)) {
             if (!sset_contains(&current, port->name)) {
                 return true;
             }
@@ -46,7 +62,7 @@ update(void)
     was_resuming = registry_is_resuming();
     sset_clear(&current);
     REGISTRY_FOR_EACH_PORT (port) {
-        if (port->n_sessions) {
+        if (is_in_use(port)) {
             sset_add(&current, port->name);
         }
     }

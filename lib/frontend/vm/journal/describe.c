@@ -45,6 +45,28 @@ state_describe_device(const struct vm_device *dev, struct state_device *saved)
     memcpy(saved->gids, dev->gids, sizeof saved->gids);
 }
 
+/* Adds the record of 'kind' with STATE_PORT_KEY. */
+void
+state_put_port_id(struct record_writer *w, const struct vm_device *dev,
+                  enum state_kind kind)
+{
+    uint64_t *saved = record_add(w, kind, STATE_PORT_KEY, sizeof *saved);
+
+    if (saved) {
+        *saved = dev->port_id;
+    }
+}
+
+/* Returns the id in that record, or 0. */
+uint64_t
+state_get_port_id(const struct records *records, enum state_kind kind)
+{
+    const uint64_t *saved = record_payload(
+        records_find(records, kind, STATE_PORT_KEY), sizeof *saved);
+
+    return saved ? *saved : 0;
+}
+
 const struct vm_table *
 state_table_of(const struct vm_device *dev, enum state_kind kind)
 {

@@ -27,6 +27,9 @@ void state_put_objects(struct record_writer *, const struct vm_device *,
                        bool may_have_runs);
 void state_put_connection(struct record_writer *, const struct conn *,
                           uint64_t key);
+void state_put_port_id(struct record_writer *, const struct vm_device *,
+                       enum state_kind);
+uint64_t state_get_port_id(const struct records *, enum state_kind);
 void state_put_fence(struct record_writer *, const struct vm_qp *);
 enum state_version state_version_of(const struct vm_device *);
 

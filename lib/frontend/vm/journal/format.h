@@ -70,12 +70,14 @@ enum state_kind {
     STATE_CONNECTION,           /* struct state_connection; key: its age. */
 
     /* Only in a journal. */
-    STATE_CLIENT,               /* struct state_client; key 0. */
+    STATE_CLIENT,               /* struct state_client; key 0.  See also
+                                 * STATE_PORT_KEY. */
     STATE_RANGE,                /* struct state_range; key: bus address. */
     STATE_SAVED,                /* A saved device, for the above; key 0. */
 
     /* An image, which is what travels with a VM, has STATE_SAVED and these. */
-    STATE_IMAGE,                /* struct state_image; key 0. */
+    STATE_IMAGE,                /* struct state_image; key 0.  See also
+                                 * STATE_PORT_KEY. */
     STATE_PAGE,                 /* A page of RAM; key: its bus address. */
     STATE_N_KINDS
 };
@@ -187,6 +189,10 @@ struct state_redirected {
     struct state_connection up;
     uint8_t target[16];
 };
+
+/* STATE_CLIENT and STATE_IMAGE with this key have a uint64_t, the port's id of
+ * VM_PORT.  Releases before 0.9.0 neither write nor read them. */
+#define STATE_PORT_KEY 1
 
 /* What QEMU asks or says only once, but for descriptors and memory. */
 struct state_client {

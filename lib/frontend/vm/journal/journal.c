@@ -186,6 +186,7 @@ put_client(struct record_writer *w, const struct vm_device *dev)
         saved->proven_ino = dev->memory.proven_ino;
         saved->doorbells = dev->poller.mode;
     }
+    state_put_port_id(w, dev, STATE_CLIENT);
 }
 
 static void

@@ -154,23 +154,27 @@ load_guest_or_image(struct vm_device *dev, const struct records *records,
     return 0;
 }
 
+/* Opens the journal among 'fds'.  Stores its log in '*logp' and an index of
+ * that in 'records', which the caller frees also on failure. */
+int
+succession_read(struct vm_device *dev, const int fds[VM_N_SLOTS], void **logp,
+                struct records *records)
+{
+    size_t size = 0;
+    int error = journal_open(&dev->journal, fds, logp, &size);
+
+    error = error ? error : vm_life_recall(dev) ? 0 : EBADMSG;
+    return error ? error : records_index(records, *logp, size);
+}
+
 /* The part of vm_device_load() after 'dev' has its session. */
 int
 succession_load(struct vm_device *dev, const int fds[VM_N_SLOTS],
-                bool with_objects)
+                const struct records *records, bool with_objects)
 {
-    struct records records = { .all = NULL };
-    void *log = NULL;
-    size_t size = 0;
-    int error = journal_open(&dev->journal, fds, &log, &size);
+    int error = load_client(dev, records, fds);
 
-    error = error ? error : vm_life_recall(dev) ? 0 : EBADMSG;
-    error = error ? error : records_index(&records, log, size);
-    error = error ? error : load_client(dev, &records, fds);
-    error = error ? error : load_guest_or_image(dev, &records, with_objects);
-    free(records.all);
-    free(log);
-    return error;
+    return error ? error : load_guest_or_image(dev, records, with_objects);
 }
 
 /* Makes 'dev', which was loaded, the guest's device. */

@@ -20,6 +20,8 @@
 
 #include "frontend/vm/vm-device.h"
 
+struct records;
+
 enum succession_origin {
     ORIGIN_NEW,                 /* There is no predecessor. */
     ORIGIN_SAVED,
@@ -33,8 +35,10 @@ struct succession {
     int client_fd, nic_fd;      /* From loading to starting; else -1. */
 };
 
+int succession_read(struct vm_device *, const int fds[VM_N_SLOTS], void **logp,
+                    struct records *);
 int succession_load(struct vm_device *, const int fds[VM_N_SLOTS],
-                    bool with_objects);
+                    const struct records *, bool with_objects);
 void succession_start(struct vm_device *);
 
 /* takeover.c */

@@ -5,12 +5,14 @@
 
 #include <arpa/inet.h>
 #include <errno.h>
+#include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
 
 #include "base/clock.h"
 #include "base/text.h"
+#include "endpoint/handover.h"
 #include "frontend/vm/migration/dirty.h"
 #include "frontend/vm/migration/report.h"
 
@@ -67,6 +69,7 @@ state_put_image(struct record_writer *w, struct vm_device *dev,
         image->doorbells = dev->poller.mode;
         image->pci = *pci;
     }
+    state_put_port_id(w, dev, STATE_IMAGE);
     repeat_interrupts(dev, pending);
     state_save(&saved, dev);
     record_add_saved(w, &saved);
@@ -86,6 +89,23 @@ state_refuse_image(struct vm_device *dev, int error)
           : state_explain(error);
 
     return migration_refuse(dev, "%s", cause ? cause : strerror(error));
+}
+
+/* Ports that are made by hand have no id that holds on all hosts. */
+static bool
+check_port_id(struct vm_device *dev, uint64_t id)
+{
+    struct device_attr attr;
+
+    if (!id || !dev->port_id || id == dev->port_id
+        || id & PORT_VM_ID_BY_HAND) {
+        return true;
+    }
+    device_get_attr(dev->core, &attr);
+    return migration_refuse(dev, "its port was deleted, and another has the "
+                            "name; if that is this VM's, give \"pvrdma-ctl "
+                            "set Port %s external_ids:definition-id=%016"
+                            PRIx64"\"", SHELL_WORD(attr.port), id);
 }
 
 /* QPs and queued datagrams name their GIDs by the port's indexes. */
@@ -127,32 +147,58 @@ check_limit(struct vm_device *dev, const char *option, uint32_t wanted,
                                wanted - n_reserved);
 }
 
+/* Can a device that 'offers' this, with 'doorbells', be the one that a guest
+ * knows with 'caps' and 'its_doorbells'? */
 static bool
-check_device(struct vm_device *dev, const struct state_image *image,
-             const struct state_device *saved)
+check_offer(struct vm_device *dev, const struct abi_caps *caps,
+            uint32_t its_doorbells, const struct abi_caps *offers,
+            uint32_t doorbells)
 {
-    const struct abi_caps *caps = &saved->caps;
-    enum ram_sharing sharing = RAM_SHARED;
-
-    if (saved->version > dev->version
-        || caps->gid_types != dev->caps.gid_types) {
+    if (caps->hw_ver > offers->hw_ver
+        || caps->gid_types != offers->gid_types) {
         return migration_refuse(dev, "the port has an older device or another "
                                 "protocol here; give it the same "
                                 "options:hw-version and options:protocol");
     }
-    if (image->doorbells != dev->poller.mode) {
+    if (its_doorbells != doorbells) {
         return migration_refuse(dev, "its doorbells have another mode here; "
                                 "give the same options:doorbells and "
                                 "--doorbells");
     }
+    return check_limit(dev, "max-qp", caps->max_qp, offers->max_qp, 2)
+           && check_limit(dev, "max-cq", caps->max_cq, offers->max_cq, 1)
+           && check_limit(dev, "max-mr", caps->max_mr, offers->max_mr, 1);
+}
+
+static bool
+check_device(struct vm_device *dev, const struct state_image *image,
+             const struct state_device *saved)
+{
+    enum ram_sharing sharing = RAM_SHARED;
+    struct abi_caps caps = saved->caps;
+
     guest_memory_is_withheld(&dev->memory, saved->shared_addr, &sharing);
     if (saved->active && sharing == RAM_PRIVATE) {
         return migration_refuse(dev, "its RAM is not shared here; give QEMU "
                                 "all RAM with share=on");
     }
-    return check_limit(dev, "max-qp", caps->max_qp, dev->caps.max_qp, 2)
-           && check_limit(dev, "max-cq", caps->max_cq, dev->caps.max_cq, 1)
-           && check_limit(dev, "max-mr", caps->max_mr, dev->caps.max_mr, 1);
+    caps.hw_ver = saved->version;
+    return check_offer(dev, &caps, image->doorbells, &dev->caps,
+                       dev->poller.mode);
+}
+
+/* Would a new device on the port of 'dev' take its image?  Logs why not.
+ * Without a return path a refusal by the destination loses the VM. */
+bool
+state_check_own_image(struct vm_device *dev)
+{
+    struct device_attr attr;
+    struct abi_caps offers;
+
+    handover_get_offer(dev->core, &attr);
+    vm_port_describe(&attr, &offers);
+    return check_offer(dev, &dev->caps, dev->poller.mode, &offers,
+                       vm_port_get_doorbells(dev));
 }
 
 /* Returns the STATE_IMAGE of 'records' if its guest would find in 'dev' all
@@ -170,6 +216,7 @@ state_check_image(struct vm_device *dev, const struct records *records)
         = record_payload(records_find(&inner, STATE_DEVICE, 0), sizeof *saved);
     bool ok = image && saved
               ? check_port(dev, image, saved)
+                && check_port_id(dev, state_get_port_id(records, STATE_IMAGE))
                 && check_device(dev, image, saved)
               : state_refuse_image(dev, error ? error : EBADMSG);
 

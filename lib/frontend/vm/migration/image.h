@@ -19,6 +19,7 @@ void state_put_image(struct record_writer *, struct vm_device *,
                      const struct state_pci *, uint32_t pending);
 const struct state_image *state_check_image(struct vm_device *,
                                             const struct records *);
+bool state_check_own_image(struct vm_device *);
 bool state_refuse_image(struct vm_device *, int error);
 uint64_t state_image_frozen_ns(const struct state_image *);
 

@@ -76,6 +76,14 @@ warn_of_pause(struct vm_device *dev)
     }
 }
 
+/* Once the agent has been asked, its answer has to be heard. */
+static bool
+would_be_taken(struct vm_device *dev)
+{
+    return quiesce_is_answered(&dev->quiesce) || dev->has_left_port
+           || state_check_own_image(dev);
+}
+
 /* The hypervisor begins to copy the RAM of the running VM.  Gives now each
  * refusal that can be known. */
 enum refusal
@@ -84,6 +92,7 @@ migration_prepare(struct vm_device *dev)
     enum refusal refusal = dev->msix.qtest.fd < 0 ? REFUSAL_NO_QTEST
                            : !dirty_can_log(&dev->memory) ? REFUSAL_IOMMU
                            : !dev->journal.keeper ? REFUSAL_NO_JOURNAL
+                           : !would_be_taken(dev) ? REFUSAL_IMAGE
                            : begin_tracking(dev, true);
 
     if (!refusal) {
@@ -175,6 +184,9 @@ migration_ask_to_save(struct vm_device *dev)
 
     if (!dev->journal.keeper) {
         return REFUSAL_NO_JOURNAL;
+    }
+    if (!would_be_taken(dev)) {
+        return REFUSAL_IMAGE;
     }
     if (!quiesce_is_answered(&dev->quiesce)) {
         if (getrandom(&m->image, sizeof m->image, 0) < 0) {
@@ -276,15 +288,5 @@ migration_fail_stale(struct vm_device *dev)
     migration_of(dev)->stale = false;
     vm_device_log(dev, "the switch does not await this state of the VM; its "
                   "connected QPs fail");
-    VM_TABLE_FOR_EACH (const struct vm_qp, qp, &dev->qps) {
-        if (qp->type != ABI_QP_RC) {
-            continue;
-        }
-        qp->core->travels = false;
-        if (vm_qp_state(qp) >= QPS_RTR && vm_qp_state(qp) != QPS_ERR) {
-            interrupt_event(dev, EVENT_QP_FATAL, qp->up.handle);
-            qp_modify(qp->core, &(struct qp_attr) { .state = QPS_ERR },
-                      QP_STATE);
-        }
-    }
+    vm_qp_fail_connected(dev);
 }

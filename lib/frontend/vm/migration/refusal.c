@@ -37,6 +37,8 @@ refusal_of_answer(int answer)
         return REFUSAL_OLD_HOST;
     case PORT_VM_HOST_UNFIT:
         return REFUSAL_HOST_UNFIT;
+    case PORT_VM_OTHER_TERMS:
+        return REFUSAL_OTHER_TERMS;
     default:
         return REFUSAL_NEW_AGENT;
     }
@@ -48,7 +50,7 @@ refusal_has_detail(enum refusal refusal)
 {
     return refusal == REFUSAL_QP_BUSY || refusal == REFUSAL_PEER_AWAY
            || refusal == REFUSAL_PORT_IN_USE || refusal == REFUSAL_OLD_HOST
-           || refusal == REFUSAL_HOST_UNFIT;
+           || refusal == REFUSAL_HOST_UNFIT || refusal == REFUSAL_OTHER_TERMS;
 }
 
 static const char *const explanations[N_VM_REFUSALS] = {
@@ -88,6 +90,9 @@ static const char *const explanations[N_VM_REFUSALS] = {
     [REFUSAL_HOST_UNFIT] =
         "this host cannot serve its connections; mend that, or choose another "
         "host",
+    [REFUSAL_OTHER_TERMS] =
+        "it would lose a setting of its port; make that on all of the port's "
+        "hosts, or with \"pvrdma-ctl port-set\"",
     [REFUSAL_PENDING] = "the agent has yet to answer; wait",
     [REFUSAL_MIGRATING] = "the VM is being migrated; reload after that",
     [REFUSAL_NO_DRIVER] =

@@ -32,6 +32,7 @@ enum refusal {
     REFUSAL_NO_ROCE,
     REFUSAL_OLD_HOST,
     REFUSAL_HOST_UNFIT,
+    REFUSAL_OTHER_TERMS,
 
     /* The state of the life cycle. */
     REFUSAL_MIGRATING,

@@ -165,6 +165,23 @@ vm_qp_resume_absent(struct vm_device *dev)
     }
 }
 
+/* Fails each QP that has a peer, and tells the guest. */
+void
+vm_qp_fail_connected(struct vm_device *dev)
+{
+    VM_TABLE_FOR_EACH (const struct vm_qp, qp, &dev->qps) {
+        if (qp->type != ABI_QP_RC || !qp->core) {
+            continue;
+        }
+        qp->core->travels = false;
+        if (vm_qp_state(qp) >= QPS_RTR && vm_qp_state(qp) != QPS_ERR) {
+            interrupt_event(dev, EVENT_QP_FATAL, qp->up.handle);
+            qp_modify(qp->core, &(struct qp_attr) { .state = QPS_ERR },
+                      QP_STATE);
+        }
+    }
+}
+
 /* Moves the QPs whose rings have failed to the error state. */
 void
 vm_qp_fail_broken(struct vm_device *dev)

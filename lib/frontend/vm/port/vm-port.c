@@ -43,41 +43,39 @@ version_of(uint32_t hw_version)
            : hw_version <= 16 ? ABI_VERSION_PFN64 : ABI_VERSION_QP_HANDLE;
 }
 
-/* Derives the device's version and capabilities from the port. */
+/* Stores what a device on a port with 'attr' offers.  Its 'hw_ver' is the
+ * device's version. */
 void
-vm_port_init(struct vm_device *dev)
+vm_port_describe(const struct device_attr *attr, struct abi_caps *caps)
 {
-    struct device_attr attr;
-
-    device_get_attr(dev->core, &attr);
-    dev->common_version = dev->version = version_of(attr.hw_version);
+    uint32_t version = version_of(attr->hw_version);
 
     /* The driver takes the counts as sizes of tables.  Handle 0 is not used,
      * and QP 1 takes no number of the port's. */
-    uint32_t max_qp = min32(attr.max_qp, VM_MAX_QUEUES - 2) + 2;
-    bool v2 = dev->version > ABI_VERSION_ROCE_V1 && attr.gids[0].type;
-    dev->caps = (struct abi_caps) {
+    uint32_t max_qp = min32(attr->max_qp, VM_MAX_QUEUES - 2) + 2;
+    bool v2 = version > ABI_VERSION_ROCE_V1 && attr->gids[0].type;
+    *caps = (struct abi_caps) {
         .fw_ver = UINT64_C(1) << 32,
         .max_mr_size = (uint64_t) ABI_MAX_PAGES * ABI_PAGE_SIZE,
         .page_size_cap = ABI_PAGE_SIZE,
         .vendor_id = ABI_VENDOR_ID,
         .vendor_part_id = ABI_DEVICE_ID,
-        .hw_ver = dev->version,
+        .hw_ver = version,
         .max_qp = max_qp,
-        .max_qp_wr = attr.max_qp_wr,
-        .max_sge = attr.max_sge,
-        .max_sge_rd = attr.max_sge,
-        .max_cq = min32(attr.max_cq, VM_MAX_QUEUES - 1) + 1,
-        .max_cqe = min32(abi_pow2(attr.max_cqe + 1) / 2, MAX_CQE),
-        .max_mr = min32(attr.max_mr, MAX_MRS - 1) + 1,
+        .max_qp_wr = attr->max_qp_wr,
+        .max_sge = attr->max_sge,
+        .max_sge_rd = attr->max_sge,
+        .max_cq = min32(attr->max_cq, VM_MAX_QUEUES - 1) + 1,
+        .max_cqe = min32(abi_pow2(attr->max_cqe + 1) / 2, MAX_CQE),
+        .max_mr = min32(attr->max_mr, MAX_MRS - 1) + 1,
         .max_pd = max_qp,
         .max_qp_rd_atom = REPLY_MAX,
         .max_res_rd_atom = REPLY_MAX * max_qp,
         .max_qp_init_rd_atom = REPLY_MAX,
         .max_ah = INT32_MAX,    /* They live in the driver alone. */
         .max_srq = max_qp,
-        .max_srq_wr = attr.max_qp_wr,
-        .max_srq_sge = attr.max_sge,
+        .max_srq_wr = attr->max_qp_wr,
+        .max_srq_sge = attr->max_sge,
         .max_uar = VM_N_UARS,
         .gid_tbl_len = VM_N_GIDS,
         .max_pkeys = 1,
@@ -88,8 +86,30 @@ vm_port_init(struct vm_device *dev)
         .gid_types = v2 ? ABI_GID_ROCE_V2 : ABI_GID_ROCE_V1,
         .max_fast_reg_pages = ABI_MAX_FAST_PAGES,
     };
-    memcpy(dev->caps.node_guid, attr.guid, sizeof attr.guid);
-    memcpy(dev->caps.sys_image_guid, attr.guid, sizeof attr.guid);
+    memcpy(caps->node_guid, attr->guid, sizeof attr->guid);
+    memcpy(caps->sys_image_guid, attr->guid, sizeof attr->guid);
+}
+
+/* Derives the device's version and capabilities from the port. */
+void
+vm_port_init(struct vm_device *dev)
+{
+    struct device_attr attr;
+
+    device_get_attr(dev->core, &attr);
+    vm_port_describe(&attr, &dev->caps);
+    dev->common_version = dev->version = dev->caps.hw_ver;
+}
+
+/* Returns the mode that a new client's doorbells get. */
+enum doorbells
+vm_port_get_doorbells(struct vm_device *dev)
+{
+    enum doorbells mode = dev->config.doorbells
+                          ? dev->config.doorbells
+                          : atomic_load(&dev->port_doorbells);
+
+    return mode ? mode : DOORBELLS_AUTO;
 }
 
 /* Can 'dev' keep the promises of 'caps', which a guest was told elsewhere?

@@ -1,0 +1,304 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#include <config.h>
+
+#include "agent/cluster/host-nqns.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "agent/cluster/cluster.h"
+#include "agent/cluster/logical-ports.h"
+#include "agent/cluster/ownership.h"
+#include "agent/port/port.h"
+#include "common/definition.h"
+#include "common/nqn.h"
+#include "dirs.h"
+#include "openvswitch/dynamic-string.h"
+#include "openvswitch/shash.h"
+#include "ovsdb/pvrdma-idl.h"
+#include "smap.h"
+#include "sset.h"
+#include "util.h"
+
+/* A guest without /etc/nvme/hostnqn has another NQN after each boot.  A port
+ * keeps so many: its first, and the latest. */
+#define MAX_USED 16
+
+/* Keys of Host:features.  SWITCH/PORT follows the last two, and the port's id
+ * is the first item of the last.  The order is that of their rights. */
+enum right { DECLARED, HOSTS, USED, N_RIGHTS };
+static const char *const prefixes[N_RIGHTS] = {
+    [DECLARED] = "host-nqns/", [HOSTS] = "host-nqn", [USED] = "used-nqns/",
+};
+
+/* An array of N_RIGHTS ssets of owners, for each NQN in its clean form. */
+static struct shash owners = SHASH_INITIALIZER(&owners);
+
+void
+host_nqns_clear(void)
+{
+    const struct shash_node *node = NULL;
+
+    SHASH_FOR_EACH (node, &owners) {
+        for (int i = 0; i < N_RIGHTS; i++) {
+            sset_destroy(&((struct sset *) node->data)[i]);
+        }
+    }
+    shash_clear_free_data(&owners);
+}
+
+static void
+add_owner(const char *list, enum right right, const char *owner)
+{
+    const char *nqn = NULL;
+    struct sset nqns;
+
+    sset_from_delimited_string(&nqns, list, ",");
+    SSET_FOR_EACH (nqn, &nqns) {
+        struct sset *sets = shash_find_data(&owners, nqn);
+
+        if (!sets) {
+            sets = xmalloc(N_RIGHTS * sizeof *sets);
+            for (int i = 0; i < N_RIGHTS; i++) {
+                sset_init(&sets[i]);
+            }
+            shash_add(&owners, nqn, sets);
+        }
+        sset_add(&sets[right], owner);
+    }
+    sset_destroy(&nqns);
+}
+
+static const char *
+skip(const char *key, enum right right)
+{
+    size_t n = strlen(prefixes[right]);
+
+    return strncmp(key, prefixes[right], n) ? NULL : key + n;
+}
+
+void
+host_nqns_read(const struct ovsdb_idl *idl)
+{
+    const struct pvrec_host *host = NULL;
+    const struct smap_node *node = NULL;
+
+    host_nqns_clear();
+    PVREC_HOST_FOR_EACH (host, idl) {
+        SMAP_FOR_EACH (node, &host->features) {
+            if (skip(node->key, DECLARED)) {
+                add_owner(node->value, DECLARED, skip(node->key, DECLARED));
+            } else if (skip(node->key, USED)) {
+                add_owner(node->value + strcspn(node->value, ","), USED,
+                          skip(node->key, USED));
+            } else if (!strcmp(node->key, prefixes[HOSTS])) {
+                add_owner(node->value, HOSTS, host->name);
+            }
+        }
+    }
+}
+
+/* This host's. */
+
+static void
+put_line(struct ds *list, const char *prefix, const char *path)
+{
+    struct ds line = DS_EMPTY_INITIALIZER;
+    FILE *file = fopen(path, "re");
+
+    if (file && !ds_get_line(&line, file)) {
+        char *nqn = xasprintf("%s%s", prefix, ds_cstr(&line));
+
+        nqn_put(list, nqn);
+        free(nqn);
+    }
+    if (file) {
+        fclose(file);
+    }
+    ds_destroy(&line);
+}
+
+/* Appends those that nvme-cli would use on this host. */
+static void
+put_hosts(struct ds *list)
+{
+    char *path = xasprintf("%s/nvme/hostnqn", ovs_sysconfdir());
+
+    put_line(list, "", path);
+    put_line(list, NQN_UUID_PREFIX, "/sys/class/dmi/id/product_uuid");
+    free(path);
+}
+
+static void
+put_declared(struct ds *list, const struct port *port)
+{
+    const struct logical_port *lp = logical_port_lookup(port->bridge,
+                                                        port->name);
+
+    if (port->options.host_nqns) {
+        ds_put_cstr(list, port->options.host_nqns);
+    }
+    if (lp && lp->domain) {
+        char *nqn = xasprintf(NQN_UUID_PREFIX "%s", lp->domain);
+
+        nqn_put(list, nqn);
+        free(nqn);
+    }
+}
+
+static void
+add_port(struct port *port, const struct smap *old, struct smap *features)
+{
+    char *declared = xasprintf("%s%s/%s", prefixes[DECLARED], port->bridge,
+                               port->name);
+    char *used = xasprintf("%s%s/%s", prefixes[USED], port->bridge,
+                           port->name);
+    char *id = xasprintf(DEFINITION_ID_FMT ",", port->port_id);
+    const char *was = smap_get_def(old, used, "");
+    struct ds list = DS_EMPTY_INITIALIZER;
+
+    put_declared(&list, port);
+    if (list.length
+        && (!port_stands_by(port)
+            || ownership_lookup(port->bridge, port->name)->holder_is_own)) {
+        smap_add(features, declared, ds_cstr(&list));
+    }
+    if (!port->host_nqns && !strncmp(was, id, strlen(id))) {
+        port->host_nqns = xstrdup(was + strlen(id));    /* After a boot. */
+    }
+    if (port->host_nqns) {
+        smap_add_format(features, used, "%s%s", id, port->host_nqns);
+    }
+    ds_destroy(&list);
+    free(declared);
+    free(used);
+    free(id);
+}
+
+/* 'old' has the features that the database has now. */
+void
+host_nqns_add_features(const struct smap *old, struct smap *features)
+{
+    struct ds list = DS_EMPTY_INITIALIZER;
+    struct port *port = NULL;
+
+    put_hosts(&list);
+    if (list.length) {
+        smap_add(features, prefixes[HOSTS], ds_cstr(&list));
+    }
+    ds_destroy(&list);
+    HMAP_FOR_EACH (port, node, cluster_source->ports) {
+        add_port(port, old, features);
+    }
+}
+
+/* Questions. */
+
+/* Adds this host's owners of 'nqn', which the database may have yet to get. */
+static void
+add_own(const char *nqn, struct sset sets[N_RIGHTS])
+{
+    struct ds list = DS_EMPTY_INITIALIZER;
+    const struct port *port = NULL;
+
+    HMAP_FOR_EACH (port, node, cluster_source->ports) {
+        ds_clear(&list);
+        put_declared(&list, port);
+
+        enum right right = nqn_find(ds_cstr(&list), nqn) ? DECLARED : USED;
+        if (right == DECLARED || nqn_find(port->host_nqns, nqn)) {
+            sset_add_and_free(&sets[right], xasprintf("%s/%s", port->bridge,
+                                                      port->name));
+        }
+    }
+    ds_destroy(&list);
+}
+
+/* Two hosts can each let a VM begin to use an NQN.  All agents then take the
+ * port that sorts first for its owner. */
+static char *
+judge(const struct sset sets[N_RIGHTS], const char *asker, const char *nqn)
+{
+    enum right right = !sset_is_empty(&sets[DECLARED]) ? DECLARED
+                       : !sset_is_empty(&sets[HOSTS]) ? HOSTS : USED;
+
+    if (sset_is_empty(&sets[right])
+        || (right == DECLARED && sset_contains(&sets[right], asker))) {
+        return NULL;
+    }
+
+    const char **sorted = sset_sort(&sets[right]);
+    char *refusal = right == USED && !strcmp(sorted[0], asker) ? NULL
+                    : xasprintf("the host NQN belongs to %s %s; give the "
+                                "guest its own, or both ports host-nqn=%s",
+                                right == HOSTS ? "host" : "port", sorted[0],
+                                nqn);
+    free((void *) sorted);
+    return refusal;
+}
+
+/* Returns NULL if the VM of 'port' may name 'nqn', else a malloc()ed sentence.
+ */
+char *
+host_nqns_check(const char *bridge, const char *port, const char *nqn)
+{
+    char *clean = nqn_clean(nqn), *asker = xasprintf("%s/%s", bridge, port);
+    const struct sset *known = shash_find_data(&owners, clean);
+    struct sset sets[N_RIGHTS];
+
+    for (int i = 0; i < N_RIGHTS; i++) {
+        if (known) {
+            sset_clone(&sets[i], &known[i]);
+        } else {
+            sset_init(&sets[i]);
+        }
+    }
+    if (clean[0]) {
+        add_own(clean, sets);
+    }
+
+    char *refusal = judge(sets, asker, clean);
+    for (int i = 0; i < N_RIGHTS; i++) {
+        sset_destroy(&sets[i]);
+    }
+    free(asker);
+    free(clean);
+    return refusal;
+}
+
+/* Has the VM of 'port' yet to use 'nqn'? */
+bool
+host_nqns_is_new(const struct port *port, const char *nqn)
+{
+    char *clean = nqn_clean(nqn);
+    bool is_new = clean[0] && !nqn_find(port->host_nqns, clean);
+
+    free(clean);
+    return is_new;
+}
+
+/* Notes that the VM of 'port' has used 'nqn', which is new. */
+void
+host_nqns_add(struct port *port, const char *nqn)
+{
+    const char *kept = port->host_nqns ? port->host_nqns : "";
+    struct ds list = DS_EMPTY_INITIALIZER;
+    size_t n = 1;
+
+    for (const char *p = kept; *p; p++) {
+        n += *p == ',';
+    }
+    if (n >= MAX_USED) {        /* The first is the likeliest to be in use. */
+        size_t first = strcspn(kept, ",");
+
+        ds_put_buffer(&list, kept, first);
+        kept += first + 1 + strcspn(kept + first + 1, ",");
+    }
+    ds_put_cstr(&list, kept);
+    nqn_put(&list, nqn);
+    free(port->host_nqns);
+    port->host_nqns = ds_steal_cstr(&list);
+}

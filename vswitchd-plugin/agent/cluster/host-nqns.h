@@ -1,0 +1,42 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+#ifndef AGENT_CLUSTER_HOST_NQNS_H
+#define AGENT_CLUSTER_HOST_NQNS_H 1
+
+/* Who owns a host NQN.
+ * ====================
+ *
+ * An array sees all VMs of a host at one address, and tells them apart by the
+ * NQN that each guest names itself.  So an NQN has an owner, which is the
+ * first of these:
+ *
+ *     1. each port that declares it, by options:host-nqn or by its domain;
+ *     2. a host that has it;
+ *     3. the port whose VM has used it.
+ *
+ * Ownership ends with the port.  It is in Host:features, which each agent
+ * reads for all switches.
+ *
+ * Place: cluster-rows.c has it written, remote-ports.c has it read, and
+ * agent/gateway/gateways.c asks.
+ *
+ * Thread-safety: one thread.
+ *
+ * Trust: an NQN is any bytes of a guest.  Any host can claim one. */
+
+#include <stdbool.h>
+
+struct ovsdb_idl;
+struct port;
+struct smap;
+
+void host_nqns_read(const struct ovsdb_idl *);
+void host_nqns_clear(void);
+void host_nqns_add_features(const struct smap *old, struct smap *features);
+
+char *host_nqns_check(const char *bridge, const char *port, const char *nqn);
+bool host_nqns_is_new(const struct port *, const char *nqn);
+void host_nqns_add(struct port *, const char *nqn);
+
+#endif /* agent/cluster/host-nqns.h */
