@@ -421,6 +421,7 @@ dist_attach_DATA = \
 	utilities/ctl/attach/exposed.py \
 	utilities/ctl/attach/hook.py \
 	utilities/ctl/attach/mark.py \
+	utilities/ctl/attach/owner.py \
 	utilities/ctl/attach/placement.py \
 	utilities/ctl/attach/port.py \
 	utilities/ctl/attach/ram.py \

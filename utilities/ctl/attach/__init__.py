@@ -10,6 +10,7 @@
       undo.py       what "pvrdma-vm --print libvirt" changed, and the way back
     hook.py       libvirt's hook
       devices.py    starts and stops pvrdma-vm; also for Proxmox's hookscript
+      owner.py      who may open its sockets
     exposed.py    the domains that an unplug would end, for the doctor
     mark.py       the element by which the hook knows a domain
 

@@ -137,9 +137,11 @@ class Command:
         socket = self.domain.socket_dir() / f'{self.port.name}.sock'
         after = self.print_domain(before, [
             f'--socket={socket}', *([f'--tap={tap}'] if tap else []), *more])
-        undo.record(mark.write(after, self.port.switch, self.port.name, socket,
-                               bool(placement.find_expander(after))),
-                    before, after)
+        own = mark.write(after, self.port.switch, self.port.name, socket,
+                         bool(placement.find_expander(after)))
+        if port_id := self.port.definition_id():
+            own.element.setAttribute('port-id', port_id)
+        undo.record(own, before, after)
         return after
 
     def attach_new_port(self) -> None:

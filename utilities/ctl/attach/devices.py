@@ -7,7 +7,6 @@ name the port of one that runs, so a file records whom a device was started
 for, and only that VM stops the device."""
 import argparse
 import contextlib
-import grp
 import json
 import os
 import select
@@ -16,9 +15,10 @@ import socket
 import subprocess
 import time
 from pathlib import Path
-from typing import Any, Callable, Iterator, Union
+from typing import Any, Callable, Iterator, Optional, Union
 
 from . import PORT_NAME, SOCKET_DIR, Error, complain, printable, reason, run
+from . import owner
 
 TIMEOUT_S = 30
 STOP_TIMEOUT_S = 30
@@ -89,10 +89,6 @@ class Process:
     def __init__(self, bindir: Path, port: str, path: Path) -> None:
         self.command = [str(bindir / 'pvrdma-vm'), f'--port={port}',
                         f'--socket={path}']
-        with contextlib.suppress(KeyError):
-            if not os.geteuid():
-                self.command.append('--socket-owner=0:'
-                                    + grp.getgrnam('kvm').gr_name)
         self.path = path
         self.log = path.with_suffix('.log')
         self.claim_file = path.with_suffix('.claim')
@@ -195,6 +191,7 @@ class Device:
         """'path' is the device's socket; 'vm' is any name of the VM."""
         self.port = port
         self.vm = vm
+        self.path = path
         self.service: Union[Unit, Process] = (
             Unit(port) if path == SOCKET_DIR / f'{port}.sock'
             and os.path.isdir('/run/systemd/system')
@@ -206,8 +203,9 @@ class Device:
             return dict(json.loads(self.file.read_text()))
         return {}
 
-    def start(self, timeout_s: float) -> None:
-        """Returns when the device has its port and listens for QEMU."""
+    def start(self, timeout_s: float, user: Optional[int]) -> None:
+        """Returns when the device has its port and listens for QEMU, which
+        runs as 'user' or as root."""
         self.file.parent.mkdir(0o755, parents=True, exist_ok=True)
         try:
             claim = (self.claim() if self.service.is_running()
@@ -218,6 +216,7 @@ class Device:
             raise Error(f'the device of port {self.port} serves another VM, '
                         f'"{claim["vm"]}"; give each VM a port of its own.  '
                         f'If that VM is down: {self.service.remedy}')
+        owner.admit(self.path, user)
         self.file.write_text(json.dumps(
             {**claim, 'version': CLAIM_VERSION, 'vm': self.vm}))
 
@@ -240,7 +239,8 @@ def main(bindir: Path, words: list[str]) -> int:
                         "agent's start to wait for the cluster's database")
     parser.add_argument('--restore', action='store_true', help='the VM is a '
                         'saved one, so wait for that database at any time')
-    parser.add_argument('action', choices=('start', 'stop'))
+    parser.add_argument('--user', help="the user of the VM's QEMU (root)")
+    parser.add_argument('action', choices=('start', 'stop', 'admit'))
     parser.add_argument('ports', nargs='+', metavar='PORT')
     options = parser.parse_args(words)
     for port in options.ports:
@@ -249,12 +249,18 @@ def main(bindir: Path, words: list[str]) -> int:
                          'the port a name of letters, digits, "_", "." and '
                          '"-"')
     try:
+        user = owner.find_user(options.user) if options.user else None
+        if options.action == 'admit':
+            for port in options.ports:
+                owner.admit(SOCKET_DIR / f'{port}.sock',
+                            owner.of_libvirt() if user is None else user)
+            return 0
         with contextlib.ExitStack() as started:
             for port in options.ports:
                 device = Device(bindir, port, SOCKET_DIR / f'{port}.sock',
                                 options.vm)
                 if options.action == 'start':
-                    device.start(options.timeout)
+                    device.start(options.timeout, user)
                 started.callback(device.stop)
             if options.action == 'start':
                 await_database(options.database_timeout, options.restore)

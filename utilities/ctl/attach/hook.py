@@ -9,14 +9,16 @@ for the hook, so the hook must not call libvirt.
 
 "restore" precedes the "prepare" of a saved VM.  Its output would replace the
 domain's XML, so it has none."""
+import contextlib
 import shlex
 import sys
 import syslog
 from pathlib import Path
 
-from . import Error, complain, mark, printable, xmltree
+from . import Error, complain, mark, owner, printable, xmltree
 from .devices import DATABASE_TIMEOUT_S, Device, await_database
 from .exposed import has_lost_nic
+from .port import ID_KEY, OWNER_KEY, ask_switch
 
 
 def warn(text: str) -> None:
@@ -24,6 +26,24 @@ def warn(text: str) -> None:
     complain('ovs-pvrdma', text)
     syslog.openlog('ovs-pvrdma', facility=syslog.LOG_DAEMON)
     syslog.syslog(syslog.LOG_WARNING, printable(text))
+
+
+def check_port(own: mark.Mark, name: str) -> None:
+    """Raises Error if the name of the domain's port is now another port's.
+    This host's own rows say so also while the cluster's database is away.  A
+    user who may not read them needs the port's socket-owner anyway."""
+    rows = []
+    with contextlib.suppress(Error, OSError):
+        rows = ask_switch('--if-exists', 'list', 'Interface', own.port)
+    for row in rows:
+        ids = row['external_ids']
+        its = ids.get(OWNER_KEY, own.domain)
+        is_later = own.port_id and ids.get(ID_KEY, own.port_id) != own.port_id
+        if its != own.domain or (is_later and OWNER_KEY not in ids):
+            words = ['pvrdma-ctl', 'vm-detach', name]
+            raise Error(f'the port {own.port} of domain {name} was deleted, '
+                        'and another has its name; give '
+                        f'"{shlex.join(words)}", and vm-attach again')
 
 
 def main(bindir: Path, operation: str, timeout_s: float,
@@ -46,8 +66,10 @@ def main(bindir: Path, operation: str, timeout_s: float,
             if has_lost_nic(domain):
                 warn(f'domain {name} has lost its vmxnet3, so the guest gets '
                      f'no RDMA; repeat "{attach}", and start the domain again')
-            device.start(timeout_s)
+            check_port(own, name)
+            device.start(timeout_s, owner.of_domain(domain))
             await_database(database_timeout_s)
+            check_port(own, name)
         else:
             raise Error(f'domain {name} is a copy of the domain that has port '
                         f'{own.port}; give it a port of its own with '

@@ -3,7 +3,8 @@
 """The element of <metadata> that vm-attach leaves in a domain.
 
     <pvrdma:device xmlns:pvrdma='urn:ovs-pvrdma:libvirt' version='1'
-                   domain='UUID' switch='dvs0' port='vm1' socket='PATH'>
+                   domain='UUID' switch='dvs0' port='vm1' socket='PATH'
+                   port-id='HEX'>
 
 Its children are undo.py's.  The element travels with the domain to other
 hosts and into saved images, so later releases must go on reading version 1.
@@ -28,6 +29,11 @@ class Mark:
     switch: str
     port: str
     socket: Path
+
+    @property
+    def port_id(self) -> str:
+        """That of the port's definition; empty if it was not known."""
+        return str(self.element.getAttribute('port-id'))
 
     def add(self, tag: str, values: dict[str, str]) -> None:
         xmltree.add(self.element, URI, f'pvrdma:{tag}', values)

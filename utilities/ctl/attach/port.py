@@ -14,6 +14,7 @@ from typing import Any, Optional, Sequence
 from . import Error, Result, complain, reason, run
 
 OWNER_KEY = 'pvrdma-domain'
+ID_KEY = 'definition-id'
 TIMEOUT_S = 30
 HOST_KEYS = ('host', 'hosts', 'requested-host')
 
@@ -113,6 +114,12 @@ class Port:
         for row in ask_switch('--if-exists', 'list', 'Interface', self.name):
             return str(row['options'].get('companion', '')) or None
         return None
+
+    def definition_id(self) -> str:
+        """Returns '' for a port that this host lacks, or has made by hand."""
+        for row in ask_switch('--if-exists', 'list', 'Interface', self.name):
+            return str(row['external_ids'].get(ID_KEY, ''))
+        return ''
 
     # --- An existing port ---
 
