@@ -22,6 +22,9 @@ from runner import want
 
 HOOK = 'etc/libvirt/hooks/qemu.d/ovs-pvrdma'
 
+# For "pvrdma-cluster keys", which needs only the other host's directories.
+SSH = '#!/bin/sh\n. "$PVRDMA_SANDBOX/$2/env"; shift 2; exec "$@"\n'
+
 
 class Host(libvirt_lab.Host):
     def __init__(self, number, directory, bindir, guests):
@@ -31,8 +34,10 @@ class Host(libvirt_lab.Host):
         self.run_dir = home / 'run'
         self.socket = home / 'run/libvirt/libvirt-sock'
         self.uri = f'qemu+unix:///session?socket={self.socket}'
-        for folder in 'libvirt', 'run', Path(HOOK).parent:
+        for folder in 'path', 'libvirt', 'run', Path(HOOK).parent:
             (home / folder).mkdir(parents=True)
+        (home / 'path/ssh').write_text(SSH)
+        (home / 'path/ssh').chmod(0o755)
         (home / 'libvirt/qemu.conf').write_text(
             'security_driver = "none"\nstdio_handler = "file"\nmax_core = 0\n'
             f'migration_host = "10.1.0.{number}"\n')
@@ -56,7 +61,8 @@ class Host(libvirt_lab.Host):
         self.env = ['env', '-u', 'PVRDMA_DB', '-u', 'LIBVIRT_DEFAULT_URI',
                     f'HOME={home}', f'XDG_CONFIG_HOME={home}',
                     f'XDG_CACHE_HOME={home}', 'XDG_RUNTIME_DIR=/run',
-                    'LIBVIRT_AUTOSTART=0']
+                    'LIBVIRT_AUTOSTART=0',
+                    f'PATH={home}/path:{os.environ["PATH"]}']
 
         # As user 0, libvirt wants the accounts of a system installation.
         self.daemon = spawn([

@@ -89,8 +89,11 @@ def keys(bed):
                'does not start', 'another program listens')
     h1.sh('! grep port /etc/default/pvrdma-cluster')
 
-    bed.reader.commands = libvirt_lab.commands('Keys')
-    bed.reader.type_through('switch-add-host')
+    # The unit's file of an earlier cluster without keys is replaced.
+    h1.sh('cat >/etc/default/pvrdma-cluster',
+          'PVRDMA_CLUSTER="10.1.0.1 --no-keys"\n')
+    bed.reader.commands = libvirt_lab.commands('A lab')
+    bed.reader.join()
     h2.sh('ovs-vsctl -t 240 wait-until Bridge dvs0; pvrdma-ctl -t 240 doctor')
     h1.sh('pvrdma-ctl get-connection | grep pssl; '
           'test -s /etc/default/pvrdma-cluster.old')

@@ -43,7 +43,7 @@ def founding(site):
     """three hosts and servers are set up with keys"""
     site.type('cluster', 'keys h1 h2 h3', 'h1')
     enable(site, *SERVERS)
-    site.type('cluster', 'host-join ssl', *SERVERS)
+    site.type('cluster', '^pvrdma-ctl host-join', *SERVERS)
     site.type('cluster', 'allow-options', 'h1')
     site.type('cluster', 'set-connection', 'h1')
     for name, host in zip(('va', 'vb', 'vc'), SERVERS):
@@ -88,7 +88,7 @@ def mistake(site):
     before = ctl('export')
     assert not (said := site.type('backup', 'export >')), said
     site.type('cluster', 'protect-traffic=true ', 'h1',
-              edits=[('(?s)switch-add .* h3 ', '')])
+              edits=[('switch-set dvs0 protect-traffic=true ', '')])
     vsctl('wait-until Port vm1 tag=20')
     site.type('backup', '--dry-run apply')
     assert ctl('export') == before and 'vm1' not in vsctl('list-ports dvs0')
@@ -211,7 +211,8 @@ def clone(site):
     on('', 'link-restore', 'h4')
     assert 'new private key' in sh('h1', 'pvrdma-cluster keys h4')
     site.hosts.append('h4')
-    assert 'may not define' in site.type('cluster', 'host-join ssl', 'h4')
+    said = site.type('cluster', '^pvrdma-ctl host-join', 'h4')
+    assert 'may not define' in said
     site.type('cluster', 'dvs0 h4', 'h3')
     ctl('sync')
     site.vms['vb'].migrate('h4')
@@ -331,7 +332,7 @@ def accounts(site):
     site.vms['db'].end_io()
     site.vms['db'].ask('start')
 
-    # join.py types the lab, and ctl-file.py applies the file.
-    for pattern in '--no-keys', '^pvrdma-definition':
+    # keys.py and join.py type the first two, and ctl-file.py applies the file.
+    for pattern in '^h1# .* keys ', '--no-keys', '^pvrdma-definition':
         site.read('cluster', pattern)
     assert not site.untyped, site.untyped

@@ -16,7 +16,7 @@ from machines.switch import Port
 from runner import SOURCE, Failure, skip_for, want
 
 PAGE = SOURCE / 'Documentation/howto/libvirt.rst'
-MAX_COMMANDS = 9                # From installed packages to the first data.
+MAX_COMMANDS = 12               # From installed packages to the first data.
 QEMU = '/usr/bin/qemu-system-x86_64'
 DHCP = (r"printf '#!/bin/sh\n[ $1 != bound ] || ip address add $ip/$mask dev "
         r"eth0\n' >/lease; chmod +x /lease; udhcpc -fq -i eth0 -s /lease")
@@ -186,7 +186,7 @@ class Reader:
                 want('pvrdma-ctl: warning' not in said, f'{line}: {said}')
 
     def join(self):
-        self.type_through('host-join')
+        self.type_through('switch-add-host')
 
     def ping(self, guest, target):
         server, client = self.commands.pop(0), self.commands.pop(0)

@@ -3,7 +3,7 @@
 """The commands of pvrdma-cluster that set a machine up.
 
 keys.py         "keys": an authority, and the hosts' certificates
-server_keys.py  "start": whether the cluster had keys
+server_keys.py  "start": the keys that a command leaves out
 unit.py         "enable": the server as a unit of systemd"""
 import os
 import subprocess

@@ -1,21 +1,17 @@
 # SPDX-License-Identifier: Apache-2.0
 # Copyright (c) 2026 The ovs-pvrdma authors.
-"""Finds out whether a server needs keys that its command does not name.
+"""Finds the keys of a server whose command names none.
 
-A server without keys serves everybody, so leaving an option out must not make
-one where the cluster had keys.  The database's file says whether it had, but
-that file is missing after a loss.  The functions here read the other traces.
-The caller weighs them."""
+A record beside the database's file names the keys of the last start, and
+outlasts the loss of that file."""
 import contextlib
 import json
 import os
-import re
 import socket
 import ssl
 from pathlib import Path
-from typing import Iterator, Sequence
 
-from . import KEY_FILES, Error, output, replace_file, rows
+from . import KEY_FILES, Error, replace_file
 
 Keys = dict[str, str]           # Paths, by the names of KEY_FILES.
 
@@ -54,36 +50,6 @@ def of_machine() -> Keys:
     if not os.path.exists(KEY_FILES['certificate']):
         return {}
     return {name: str(path) for name, path in KEY_FILES.items()}
-
-
-def file_has_keys(path: Path) -> bool:
-    """Reads a server's file as text, since ovsdb-tool refuses a torn one."""
-    with contextlib.suppress(OSError), open(path, 'rb') as file:
-        return (file.readline().startswith(b'OVSDB CLUSTER')
-                and b'"local_address":"ssl:' in file.readline())
-    return False
-
-
-def read_agents_remote() -> str:
-    with contextlib.suppress(Error):
-        return output('ovs-vsctl', f'--timeout={TIMEOUT_S}', '--if-exists',
-                      'get', 'Open_vSwitch', '.', 'external_ids:pvrdma-remote')
-    return ''
-
-
-def find_traces(database: str, schema: str,
-                servers: Sequence[str]) -> Iterator[str]:
-    """Yields each sign that the cluster had keys, but not which keys."""
-    if schema and rows.are_in(schema) and rows.have_keys(schema):
-        yield f'{schema} is of a cluster with keys'
-    lost = Path(database)
-    for path in sorted(lost.parent.glob(f'{lost.stem}*')):
-        if path != lost and file_has_keys(path):
-            yield f'{path} is of a cluster with keys'
-    remote = read_agents_remote()
-    for server in servers:
-        if re.search(rf'ssl:\[?{re.escape(server)}\b', remote, re.I):
-            yield f"this host's agent expects keys at {server}"
 
 
 def speaks_tls(server: str, port: int) -> bool:

@@ -109,7 +109,8 @@ class Database:
         members = self.hosts.hosts[:self.raft]
         options = {}
         for host in members:
-            options[host] = self.key_options(host.name) if self.ssl else []
+            options[host] = (self.key_options(host.name) if self.ssl
+                             else ['--no-keys'])
             if not self.hosts.namespaces:
                 # All are this machine, where one port can be listened on
                 # only once.

@@ -123,6 +123,7 @@ def round_trips():
 def differences():
     commands, text = (block for _, block in howto_blocks('cluster.rst')
                       if 'protect-traffic' in block)
+    ctl('switch-add dvs0 -- switch-add-host dvs0 h1 h2 h3')     # As host-join.
     subprocess.run(['sh', '-ec', commands], check=True, capture_output=True)
     assert ctl('export') == text
 

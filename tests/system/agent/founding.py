@@ -45,7 +45,7 @@ def ctl(server, *words):
 
 def start(server, *words):
     """Starts one of several servers on this machine."""
-    return call(server, 'start', '--local=' + server,
+    return call(server, 'start', '--no-keys', '--local=' + server,
                 '--client=ptcp:6646:' + server, *words)
 
 
@@ -133,7 +133,7 @@ def free_port():
 def changes():
     port = free_port()
     command = ['start', A, '--port=%d' % port]
-    good(call(A, *command))
+    good(call(A, *command, '--no-keys'))
     ctl(A, 'switch-add', 'kept')
     bad(call(A, 'start', A, '--port=7'), '"pvrdma-ctl init ptcp:7"')
     bad(call(A, *command, '--log-file=other'), 'another --log-file')
@@ -159,7 +159,7 @@ def changes():
 
 
 def keys_last():
-    """Each trace of a cluster's keys suffices alone."""
+    """Only --no-keys makes a server without keys."""
     def new_machine(files):
         wipe()
         shutil.rmtree(path(A))
@@ -185,8 +185,8 @@ def keys_last():
     assert not exported.stderr, exported
     Path('export').write_text(good(exported))
     for words in (A, B), (B, A, '--new'):       # A replaced server.
-        bad(call(B, 'start', *words, '--local=' + B, f'--port={port}'),
-            f'{A} has keys')
+        bad(call(B, 'start', *words, '--local=' + B, f'--port={port}',
+                 '--no-keys'), f'{A} has keys')
     good(call(A, 'stop'))
     assert not starts_open()
     save_rows('rows.db')
@@ -196,9 +196,13 @@ def keys_last():
     own = {f'pvrdma/{name}.pem': Path(word.split('=')[1]).read_bytes()
            for name, word in zip(('key', 'cert', 'ca'), keys('h1'))}
     unit = f'PVRDMA_CLUSTER="{A} {" ".join(keys("h1"))}"'.encode()
+    Path('lab').write_text('PVRDMA_CLUSTER=')
     for files, words, cause in (
-            ({}, ['--schema=rows.db'], 'rows.db is of a cluster with keys'),
-            ({'pvrdma-cluster.lost': database[:-9]}, [], '.lost is of a'),
+            ({}, [], '"pvrdma-cluster keys HOST..."'),
+            ({}, ['--foreground'], 'add --no-keys'),
+            ({}, ['--defaults=lab'], 'a new server needs keys'),
+            ({}, ['--schema=rows.db'], 'a new server needs keys'),
+            ({'pvrdma-cluster.db': b''}, [], 'a new server needs keys'),
             ({'pvrdma-cluster.db': database}, [], 'founded with keys'),
             ({'pvrdma-cluster.keys': record[:-9]}, [], 'is damaged'),
             ({'pvrdma-cluster.keys': record.replace(b'h1', b'h9')}, [],
@@ -207,22 +211,25 @@ def keys_last():
         bad(call(A, *command, *words), cause)
         assert os.listdir(path(A)) == list(files)
 
-    Path('lab').write_text('PVRDMA_CLUSTER=')
     for files, words, is_open in (
             (own, [], False),
             (own, ['--schema=rows.db', '--defaults=lab'], False),
             ({**own, 'pvrdma-cluster.db': database}, [], False),
             ({'pvrdma-cluster.keys': record}, [], False),
             ({'default/pvrdma-cluster': unit}, [], False),
-            (own, ['--defaults=lab'], True),
+            (own, ['--defaults=lab'], False),
             (own, ['--schema=rows.db', '--no-keys'], True)):
         new_machine(files)
         assert starts_open(*words) == is_open, (list(files), words)
     good(call(A, 'stop'))
     assert starts_open()
 
+    # A member needs no option, also in a unit that has stored none.
     new_machine({})
-    assert starts_open()
+    assert starts_open('--no-keys')
+    for words in [], ['--defaults=lab']:
+        good(call(A, 'stop'))
+        assert starts_open(*words)
     bad(call(A, 'apply', 'export', program='pvrdma-ctl'), 'cluster with keys')
     assert 'kept' in ctl(A, '--no-keys', 'apply', 'export')
     save_rows('lab.db')

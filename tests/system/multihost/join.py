@@ -107,7 +107,9 @@ def make_fresh():
 def test_lab():
     make_fresh()
     fresh = local_state('h2')
-    for line in howto_blocks('cluster.rst')[0][1].splitlines():
+    block, = (block for _, block in howto_blocks('cluster.rst')
+              if '--no-keys' in block)
+    for line in block.splitlines():
         host, command = line.split('# ', 1)
         said = on(host, *PLAIN, *shlex.split(command))
         is_first = host == 'h1' and 'host-join' in command

@@ -49,8 +49,10 @@ def test_page():
     assert not file_of('h1', 'authority').exists()
     assert not (SANDBOX / 'h1/pvrdma-cluster.db').exists()
 
-    block, = (block for _, block in howto_blocks('libvirt.rst')
-              if 'cluster keys' in block)
+    block = howto_blocks('cluster.rst')[0][1]
+    assert block.startswith('h1# pvrdma-cluster keys ')
+    assert block == next(block for _, block in howto_blocks('libvirt.rst')
+                         if 'pvrdma-cluster' in block)
     for line in block.splitlines():
         host, command = line.split('# ')
         on(host, *PLAIN, *command.split())
@@ -70,7 +72,7 @@ def test_lost():
     """Only the agent's setting is left of the cluster."""
     remote = 'Open_vSwitch . external_ids'
     vsctl(f'set {remote}:pvrdma-remote=ssl:10.1.0.3:6646', host='h3')
-    cluster('start 10.1.0.3', 'agent expects keys', status=1, host='h3')
+    cluster('start 10.1.0.3', 'needs keys', status=1, host='h3')
     vsctl(f'remove {remote} pvrdma-remote', host='h3')
 
 

@@ -241,7 +241,7 @@ def test_full_disk():
     shutil.copy('damaged.db', file)
     assert 'move it away' in cluster(start)
     file.unlink()
-    assert 'is in the cluster' in cluster(start)
+    assert 'is in the cluster' in cluster(start + ' --no-keys')
 
 
 if __name__ == '__main__':
