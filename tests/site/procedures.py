@@ -140,7 +140,9 @@ def by_rows(site):
     site.type('cluster', 'election-timer', *leader)
     recover(site, 1)
     assert ctl('export') == before
-    assert 'later' not in vsctl('list-ports dvs0', host='h3')
+    assert 'later' in vsctl('list-ports dvs0', host='h3')
+    ctl(f'--wait=hosts port-add dvs0 later host={id_of("h3")}')
+    ctl('--wait=hosts port-del dvs0 later')
     assert 'dvs0' in site.type('cluster', '--db=ssl', 'h2')
 
 

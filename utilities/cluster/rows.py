@@ -29,14 +29,20 @@ def have_keys(file: str) -> bool:
 
 
 def transact(file: str, operations: list[Json]) -> None:
-    text = json.dumps(['Pvrdma', *operations])
-    if len(text) > MAX_ARGUMENT_SIZE and (half := len(operations) // 2):
-        transact(file, operations[:half])
-        transact(file, operations[half:])
-    elif '"error":' in (answer := output('ovsdb-tool', 'transact', file,
-                                         text)):
+    answer = output('ovsdb-tool', 'transact', file,
+                    json.dumps(['Pvrdma', *operations]))
+    if '"error":' in answer:
         raise Error(f'--schema: the rows cannot be used ({answer.strip()}); '
                     'leave the option out, and apply the exported file')
+
+
+def transact_in_parts(file: str, operations: list[Json]) -> None:
+    half = len(operations) // 2
+    if half and len(json.dumps(operations)) > MAX_ARGUMENT_SIZE:
+        transact_in_parts(file, operations[:half])
+        transact_in_parts(file, operations[half:])
+    else:
+        transact(file, operations)
 
 
 def delete(table: str, row: Json) -> Json:
@@ -52,6 +58,18 @@ def renew_hosts(file: str) -> Iterator[Json]:
         yield {'op': 'insert', 'table': 'Host', 'row': {
             column: value for column, value in row.items()
             if column not in ('_uuid', '_version', 'instance')}}
+
+
+def renew_global(file: str) -> list[Json]:
+    """Agents know a database by the UUID of this row.  With another one they
+    keep the ports and restrictions that are newer than the rows, and adopt the
+    others (agent/cluster/ovs-rows.h).  The operations need one transaction, or
+    the rows of the connections would be collected."""
+    return [operation for row in select(file, 'Global') for operation in (
+        delete('Global', row),
+        {'op': 'insert', 'table': 'Global', 'row': {
+            column: value for column, value in row.items()
+            if column not in ('_uuid', '_version')}})]
 
 
 def delete_pods(file: str) -> Iterator[Json]:
@@ -76,5 +94,6 @@ def prepare(file: str, directory: str, with_keys: bool) -> str:
     if with_keys and not have_keys(copy):
         operations.append({'op': 'update', 'table': 'Global', 'where': [],
                            'row': {'connections': ['set', []]}})
-    transact(copy, operations)
+    transact_in_parts(copy, operations)
+    transact(copy, renew_global(copy))
     return copy

@@ -17,7 +17,8 @@ sys.dont_write_bytecode = True
 from commands import attempt, on, run_tests, vsctl  # noqa: E402
 from ctl import howto_blocks                    # noqa: E402
 from far import restart                         # noqa: E402
-from join import PLAIN, SANDBOX, ctl, join_as_released, setting  # noqa: E402
+from join import (      # noqa: E402
+    PLAIN, SANDBOX, SERVER, ctl, join_as_released, setting)
 from verbs_peer import Peer, connect, talk      # noqa: E402
 
 
@@ -66,6 +67,40 @@ def test_page():
     b.kill()
     cluster('enable 10.1.0.1', 'runs already', 'after a reboot')
     cluster('enable 10.1.0.1 --no-keys', 'founded with keys', status=1)
+
+
+def test_rows():
+    """Ports that are newer than the restored rows keep their traffic."""
+    def ports():
+        return [vsctl('list-ports dvs0', host=h).split() for h in ('h1', 'h2')]
+
+    before = ctl('h1', 'export')
+    with open('rows.db', 'w') as file:
+        file.write(on('h1', 'ovsdb-client', 'backup', SERVER, 'Pvrdma'))
+    newer = ('--wait=hosts port-add dvs0 n1 host=h1 peers=n2 -- '
+             'port-add dvs0 n2 host=h2')
+    ctl('h1', newer)
+    a, b = (Peer(port, ['on', host, 'pvrdma-run', '--port', port, '--'])
+            for port, host in (('n1', 'h1'), ('n2', 'h2')))
+    qa, qb = connect(a, b)
+    cluster('stop')
+    (SANDBOX / 'h1/pvrdma-cluster.db').unlink()
+    cluster('start 10.1.0.1 --schema=rows.db')
+    ctl('h1', 'sync')
+    assert ctl('h1', 'export') == before
+    assert ports() == [['n1', 'p1'], ['n2', 'p2']]
+    talk(a, qa, b, qb, n=10)
+    talk(a, (again := connect(a, b))[0], b, again[1], n=10)
+    ctl('h1', 'show', 'are kept; define them again')
+
+    # The restored database owns its ports, and those that it defines again.
+    ctl('h1', newer)
+    talk(a, qa, b, qb, n=10)
+    a.kill()
+    b.kill()
+    ctl('h1', '--wait=hosts --end-traffic port-del dvs0 n1 -- '
+        'port-del dvs0 n2 -- port-del dvs0 p1')
+    assert ports() == [[], ['p2']]
 
 
 def test_lost():
