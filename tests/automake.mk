@@ -115,6 +115,7 @@ TESTSUITE_HELPERS = \
 	tests/system/agent/doctor.py \
 	tests/system/agent/played-qemu.py \
 	tests/system/agent/founding.py \
+	tests/system/agent/sizes.py \
 	tests/system/agent/guest-refusals.py \
 	tests/system/agent/lost-conditions.py \
 	tests/system/agent/metrics.py \

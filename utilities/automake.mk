@@ -399,6 +399,7 @@ dist_cluster_DATA = \
 	utilities/cluster/keys.py \
 	utilities/cluster/rows.py \
 	utilities/cluster/server_keys.py \
+	utilities/cluster/sizes.py \
 	utilities/cluster/unit.py
 
 monitoringdir = $(pkgdatadir)/monitoring

@@ -16,7 +16,7 @@ from pathlib import Path
 from typing import NamedTuple
 from urllib.parse import quote
 
-from . import KEY_DIR, Error, output, replace_file
+from . import KEY_DIR, Error, output, replace_file, sizes
 
 AUTHORITY = KEY_DIR / 'authority'
 VERSION = '1\n'                 # Of that directory.
@@ -55,6 +55,9 @@ case $used/$($get Open_vSwitch . external_ids:pvrdma-remote) in
 /ssl:* | /?ssl:*) used=$($get SSL . certificate | tr -d '"')
 esac
 [ -z "$used" ] || [ "$used" -ef cert.pem ] || echo "other-keys $used"
+large=$(find -L . -maxdepth 1 -size +{sizes.KEY.size}c \\
+    \\( -name ca.pem -o -name key.pem \\))
+[ -z "$large" ] || exec echo "too-large $PWD${{large#.}}"
 [ ! -e ca.pem ] || cat ca.pem
 [ -s key.pem ] || {NEW_KEY} -out key.pem
 openssl req -new -key key.pem -passin pass: -subj /CN=host
@@ -120,6 +123,9 @@ def ask(destination: str) -> Host:
     other_keys = find_field('other-keys', text)
     trusted = find_pem('CERTIFICATE', text)
     request = ''.join(find_pem('CERTIFICATE REQUEST', text)[:1])
+    if large := find_field('too-large', text):
+        raise Error(f'{name}: {large!r} is larger than {sizes.KEY.text}, so '
+                    'it is no key or certificate; move it away')
     if other_keys:
         raise Error(f'{name} has keys already ({other_keys!r}), with which it '
                     'joined its cluster; renew them at their authority, or '

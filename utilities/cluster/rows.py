@@ -2,6 +2,7 @@
 # Copyright (c) 2026 The ovs-pvrdma authors.
 """The saved rows from which "start --schema" founds a cluster."""
 import json
+import shutil
 from pathlib import Path
 from typing import Any, Iterator
 
@@ -87,7 +88,7 @@ def delete_pods(file: str) -> Iterator[Json]:
 def prepare(file: str, directory: str, with_keys: bool) -> str:
     """Returns a copy in 'directory' without what would mislead the agents."""
     copy = str(Path(directory, 'rows.db'))
-    Path(copy).write_bytes(Path(file).read_bytes())
+    shutil.copyfile(file, copy)
     operations = [*renew_hosts(copy), *delete_pods(copy)]
 
     # Rows from a time without keys must open no port, not even until "init".

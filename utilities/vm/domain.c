@@ -599,9 +599,12 @@ domain_add_device(const char *xml, size_t size, const struct print_vm *vm,
     xmlDoc *doc = NULL;
 
     *resultp = NULL;
-    if (!size || size > DOMAIN_MAX_SIZE) {
-        return xasprintf("it is %s; give the output of \"virsh dumpxml\"",
-                         size ? "too large for a domain" : "empty");
+    if (!size) {
+        return xasprintf("it is empty; give the output of \"virsh dumpxml\"");
+    }
+    if (size > DOMAIN_MAX_SIZE) {
+        return xasprintf("it is larger than %d MiB; give the output of "
+                         "\"virsh dumpxml\"", DOMAIN_MAX_SIZE >> 20);
     }
 
     char *error = xml_parse(xml, size, &doc);

@@ -16,6 +16,9 @@
 #define HOST_KEYS_CERTIFICATE "pvrdma-certificate"
 #define HOST_KEYS_CA_CERT "pvrdma-ca-cert"
 
+/* Of each file.  A distribution's bundle of all authorities has 200 KiB. */
+#define HOST_KEYS_MAX_MIB 1
+
 /* For messages. */
 #define HOST_KEYS_SETTINGS \
     "external_ids:" HOST_KEYS_PRIVATE_KEY ", " HOST_KEYS_CERTIFICATE " and " \

@@ -15,6 +15,10 @@
 #include "common/host-names.h"
 #include "util.h"
 
+/* A longer error keeps only END_SIZE bytes of each end. */
+#define MAX_ERROR_SIZE 8192
+#define END_SIZE 256
+
 static _Atomic enum text_mode mode = TEXT_LINE;
 
 /* Lets messages have several lines, as those of ovs-vswitchd do. */
@@ -22,6 +26,37 @@ void
 sinks_keep_newlines(void)
 {
     mode = TEXT_LINES;
+}
+
+/* Returns the start of the UTF-8 character that 'p' points into. */
+static const char *
+find_character(const char *p)
+{
+    for (int i = 0; i < 3 && (*p & 0xc0) == 0x80; i++) {
+        p--;
+    }
+    return p;
+}
+
+/* Returns 'raw', which it takes, without its middle if it is huge.  The ends
+ * have the object and the remedy. */
+static char *
+shorten(char *raw)
+{
+    size_t length = strlen(raw);
+
+    if (length <= MAX_ERROR_SIZE) {
+        return raw;
+    }
+
+    const char *gap = find_character(raw + END_SIZE);
+    const char *rest = find_character(raw + length - END_SIZE);
+    char *text = xasprintf("%.*s[... %"PRIuSIZE" bytes left out ...]%s",
+                           (int) (gap - raw), raw, (size_t) (rest - gap),
+                           rest);
+
+    free(raw);
+    return text;
 }
 
 /* Returns 'raw', which it takes, escaped and without a final newline. */
@@ -44,7 +79,8 @@ log_valist(const struct vlog_module *module, enum vlog_level level,
            const char *format, va_list args)
 {
     int saved_errno = errno;
-    char *message = escape_message(xvasprintf(format, args));
+    char *raw = xvasprintf(format, args);
+    char *message = escape_message(level <= VLL_ERR ? shorten(raw) : raw);
 
     __real_vlog(module, level, "%s", message);
     free(message);
@@ -55,7 +91,7 @@ static void OVS_PRINTF_FORMAT(2, 0)
 error_valist(int error, const char *format, va_list args)
 {
     int saved_errno = errno;
-    char *message = escape_message(xvasprintf(format, args));
+    char *message = escape_message(shorten(xvasprintf(format, args)));
 
     __real_ovs_error(error, "%s", message);
     free(message);

@@ -10,7 +10,8 @@
  * A program that is linked with $(WRAP_SINKS) gets these functions in place
  * of Open vSwitch's, also for the calls of Open vSwitch's own objects.  Log
  * messages and errors become one escaped line, and serialized JSON is valid
- * UTF-8 without raw control characters (base/text.h).
+ * UTF-8 without raw control characters (base/text.h).  An error that quotes a
+ * huge value loses its middle.
  *
  * Place: the agent, the switch and pvrdma-ctl, by 'ld --wrap'.
  *

@@ -313,7 +313,7 @@ def reserves():
 
 def refusals():
     refuse('', 'empty.*virsh dumpxml')
-    refuse(' ' * (11 << 20), 'too large')
+    refuse(' ' * (11 << 20), 'larger than 10 MiB')
     refuse('error: failed to get domain', 'line 1: .*well-formed')
     refuse(SAMPLE[:900], r'line \d+: .*well-formed')
     refuse(SAMPLE.encode('latin-1'), 'line 4: .*well-formed')

@@ -89,7 +89,7 @@ def check_file():
     assert Printed('cores: 2').sizes == ['512']
     refuse('#\n', 'it has no settings')
     refuse(BASE.encode('utf-16'), 'it is not text')
-    refuse(BASE + '#' * (1 << 20), 'it is too large')
+    refuse(BASE + '#' * (1 << 20), 'it is larger than 1 MiB')
     for line in '<domain>', 'memory = 64', 'args: \x1b[2J':
         refuse(BASE + line, 'line 5: this is not')
     for words in ['--print=proxmox'], [*PRINT, '--memory=1G']:

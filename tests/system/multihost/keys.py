@@ -132,6 +132,9 @@ def test_refusals():
     set_id('h3', '"h2 id:x"')
     cluster('keys h3', 'cannot have the system-id', status=1)
     assert not file_of('h3', 'cert.pem').exists()
+    file_of('h3', 'ca.pem').write_bytes(bytes((1 << 20) + 1))
+    cluster('keys h3', "ca.pem' is larger than 1 MiB", status=1)
+    file_of('h3', 'ca.pem').unlink()
 
     set_id('h3', '"../a/O=b+c"')
     cluster('keys h3')
@@ -158,6 +161,10 @@ def test_other_daemons():
               'other_config:private_key=/ipsec other_config:ca_cert=/ipsec '
               'other_config:certificate=/ipsec', host=host)
     cluster('keys h3')
+    size = file_of('h3', 'cert.pem').stat().st_size
+    os.truncate(file_of('h3', 'cert.pem'), (1 << 20) + 1)
+    ctl('h3', 'host-join ssl:10.1.0.1', 'larger than 1 MiB', status=1)
+    os.truncate(file_of('h3', 'cert.pem'), size)
     assert 'ovn-controller' not in ctl('h3', 'host-join ssl:10.1.0.1')
     assert vsctl('get-ssl', host='h3') == theirs
     ctl('h3', 'host-leave')

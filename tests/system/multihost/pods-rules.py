@@ -198,6 +198,17 @@ def test_settings():
     assert len(names) == 3 and max(map(len, names)) == 64
 
 
+def test_sizes():
+    settings.CONFIG_MAP = Path('config-map')
+    settings.CONFIG_MAP.mkdir()
+    (settings.CONFIG_MAP / 'vlan').write_text('x' * (256 << 10))
+    with refused('^vlan: .{,600} is not a number'):
+        settings.parse(settings.read_config_map())
+    (settings.CONFIG_MAP / 'vlan').write_text('x' * (257 << 10))
+    with refused('vlan: .* larger than 256 KiB'):
+        settings.read_config_map()
+
+
 def test_signer():
     """With its own authority and with one of ovs-pki, as OpenSSL judges."""
     on('', 'ovs-pki', '--dir=pki', '--log=pki.log', 'init')

@@ -30,6 +30,9 @@ SOCKET_DIR = Path('/run/pvrdma-vm')     # Of the unit pvrdma-vm@.
 # A port's name that is also an instance of a unit, without escapes.
 PORT_NAME = re.compile(r'[A-Za-z0-9_][A-Za-z0-9_.:-]{0,62}')
 
+MAX_MESSAGE_SIZE = 8192
+END_SIZE = 256                  # What shorten() keeps of each end.
+
 
 class Error(Exception):
     """The cause and the remedy of a failure."""
@@ -41,8 +44,16 @@ def printable(text: str) -> str:
                   lambda match: f'\\x{ord(match[0]):02x}', text)
 
 
+def shorten(text: str) -> str:
+    """Keeps the ends of a huge message, which have object and remedy."""
+    if len(text) <= MAX_MESSAGE_SIZE:
+        return text
+    return (f'{text[:END_SIZE]}[... {len(text) - 2 * END_SIZE} characters '
+            f'left out ...]{text[-END_SIZE:]}')
+
+
 def complain(program: str, text: str) -> None:
-    print(printable(f'{program}: {text}'), file=sys.stderr)
+    print(printable(f'{program}: {shorten(text)}'), file=sys.stderr)
 
 
 def run(*command: Word, text_in: str = '',

@@ -50,7 +50,7 @@ def main(bindir: Path, operation: str, timeout_s: float,
          database_timeout_s: float = DATABASE_TIMEOUT_S) -> int:
     try:
         domain = xmltree.parse(
-            sys.stdin.buffer.read().decode(errors='surrogateescape'))
+            xmltree.read(sys.stdin.buffer))
         own = mark.read(domain)
         if not own:
             return 0

@@ -4,13 +4,18 @@
 
 The tree is a DOM, because ElementTree would rename the namespace prefixes in
 other programs' metadata."""
-from typing import Any, Optional
+from typing import Any, BinaryIO, Optional
 from xml.dom import minidom
 from xml.dom.minidom import Element
-from xml.parsers.expat import ExpatError
+from xml.parsers.expat import ExpatError, ParserCreate
 from xml.sax.saxutils import escape, quoteattr
 
 from . import Error
+
+# As in pvrdma-vm, where libxml2 limits the depth.
+MAX_MIB = 10
+MAX_SIZE = MAX_MIB << 20
+MAX_DEPTH = 256
 
 
 def untyped(node: Element) -> Any:
@@ -62,11 +67,37 @@ def remove(element: Element) -> None:
     element.parentNode.removeChild(element)
 
 
+def read(file: BinaryIO) -> str:
+    """Stops where parse() has enough to refuse the text."""
+    return file.read(MAX_SIZE + 1).decode(errors='surrogateescape')
+
+
+def check_limits(data: bytes) -> None:
+    """Builds no tree.  The depth protects the functions that recurse."""
+    depth = 0
+
+    def descend(step: int) -> None:
+        nonlocal depth
+        depth += step
+        if depth > MAX_DEPTH:
+            raise Error(f"the domain's XML is more than {MAX_DEPTH} elements "
+                        'deep; shorten its <metadata> with "virsh edit"')
+
+    if len(data) > MAX_SIZE:
+        raise Error(f"the domain's XML is larger than {MAX_MIB} MiB; shorten "
+                    'it with "virsh edit"')
+    parser = ParserCreate()
+    parser.StartElementHandler = lambda *_: descend(1)
+    parser.EndElementHandler = lambda _: descend(-1)
+    parser.Parse(data, True)
+
+
 def parse(text: str) -> Element:
+    data = text.encode(errors='surrogateescape')
     try:
-        root: Element = minidom.parseString(
-            text.encode(errors='surrogateescape')).documentElement
-    except ExpatError as error:
+        check_limits(data)
+        root: Element = minidom.parseString(data).documentElement
+    except (ExpatError, LookupError, ValueError) as error:
         raise Error(f"the domain's XML is not well-formed ({error}); correct "
                     'it with "virsh edit"') from None
     return root

@@ -11,8 +11,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 
 #include "command-line.h"
+#include "common/host-keys.h"
 #include "common/value.h"
 #include "openvswitch/shash.h"
 #include "openvswitch/vlog.h"
@@ -20,6 +22,8 @@
 #include "stream-ssl.h"
 #include "stream.h"
 #include "util.h"
+
+#define MAX_SCHEMA_MIB 1
 
 struct pvctl_options pvctl_options = {
     .style = TABLE_STYLE_DEFAULT,
@@ -247,9 +251,34 @@ handle_simple_option(int c)
     }
 }
 
+/* Refuses a 'file' above 'max_mib', and a device, which may be endless.  Its
+ * reader reports a file that is missing. */
+static void
+check_size(const char *file, int max_mib, const char *wanted)
+{
+    struct stat st;
+
+    if (stat(file, &st)) {
+        return;
+    }
+    if (S_ISCHR(st.st_mode) || S_ISBLK(st.st_mode)) {
+        ctl_fatal("%s is not a regular file; name %s", file, wanted);
+    }
+    if (st.st_size > (off_t) max_mib << 20) {
+        ctl_fatal("%s is larger than %d MiB; name %s", file, max_mib, wanted);
+    }
+}
+
 static void
 handle_option(int c, const char *name, struct shash *command_options)
 {
+    if (c == 'p' || c == 'c' || c == 'C' || c == OPT_BOOTSTRAP_CA_CERT
+        || c == OPT_PEER_CA_CERT) {
+        check_size(optarg, HOST_KEYS_MAX_MIB,
+                   "a key or certificate in PEM format");
+    } else if (c == OPT_SCHEMA) {
+        check_size(optarg, MAX_SCHEMA_MIB, "a pvrdma.ovsschema");
+    }
     if (c == 'p') {
         pvctl_options.private_key = optarg;
     } else if (c == 'c') {

@@ -179,11 +179,15 @@ check_file(struct doctor *doctor, const char *file)
     struct stat st;
 
     if (!access(file, R_OK) && !stat(file, &st)) {
-        if (S_ISREG(st.st_mode)) {
+        if (!S_ISREG(st.st_mode)) {
+            doctor_report(doctor, DOCTOR_FAIL, "keys", SET_KEYS,
+                          "%s is not a regular file", file);
+        } else if (st.st_size > HOST_KEYS_MAX_MIB << 20) {
+            doctor_report(doctor, DOCTOR_FAIL, "keys", SET_KEYS,
+                          "%s is larger than %d MiB", file, HOST_KEYS_MAX_MIB);
+        } else {
             return true;
         }
-        doctor_report(doctor, DOCTOR_FAIL, "keys", SET_KEYS,
-                      "%s is not a regular file", file);
     } else if (errno == EACCES) {
         doctor->keys_closed = true;
         doctor_report(doctor, DOCTOR_SKIP, "keys", "run this command as root",

@@ -35,13 +35,26 @@ RESOURCE = PREFIX + 'port'
 TIMEOUT_S = 10                  # Of one call to another party.
 SCHEMAS = Path('/usr/share/ovs-pvrdma')
 HOST = Path('/host')            # Below it are the node's /run, /usr, /var.
+MAX_MESSAGE_SIZE = 8192
+END_SIZE = 256                  # What shorten() keeps of each end.
 
 Json = dict[str, Any]
 log = logging.getLogger('pvrdma')
 
 
+def shorten(text: str) -> str:
+    """Keeps the ends of a huge message, which have object and remedy."""
+    if len(text) <= MAX_MESSAGE_SIZE:
+        return text
+    return (f'{text[:END_SIZE]}[... {len(text) - 2 * END_SIZE} characters '
+            f'left out ...]{text[-END_SIZE:]}')
+
+
 class Problem(Exception):
     """Cause and remedy, for an operator or for the owner of a pod."""
+
+    def __str__(self) -> str:
+        return shorten(super().__str__())
 
 
 class Notice(NamedTuple):

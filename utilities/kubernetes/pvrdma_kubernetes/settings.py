@@ -17,6 +17,7 @@ KEY_FILES = ('key.pem', 'cert.pem', 'ca.pem')
 NODE_FILE = KEYS / 'node.json'
 DATABASE_PORT = 6646
 MAX_HOST_NAME = 64              # Of a certificate's common name.
+MAX_SETTING_KIB = 256
 
 # The keys of the ConfigMap, besides the limits.
 DEFAULTS = {
@@ -142,8 +143,17 @@ def parse(values: dict[str, str]) -> Settings:
         uplink_namespaces=adapter.parse_namespaces(given['uplink-namespaces']))
 
 
+def read_setting(path: Path) -> str:
+    with open(path, 'rb') as file:
+        data = file.read((MAX_SETTING_KIB << 10) + 1)
+    if len(data) > MAX_SETTING_KIB << 10:
+        raise Problem(f'{path.name}: the setting is larger than '
+                      f'{MAX_SETTING_KIB} KiB; shorten it')
+    return re.sub(r'\r\n?', '\n', data.decode('utf-8-sig', errors='replace'))
+
+
 def read_config_map() -> dict[str, str]:
-    return {path.name: path.read_text('utf-8-sig', errors='replace')
+    return {path.name: read_setting(path)
             for path in CONFIG_MAP.iterdir() if not path.name.startswith('..')}
 
 

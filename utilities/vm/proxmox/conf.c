@@ -89,9 +89,13 @@ bool
 conf_init(struct conf *conf, const char *name, const char *data, size_t size)
 {
     *conf = (struct conf) { .name = name };
-    if (size > CONF_MAX_SIZE || memchr(data, '\0', size)) {
-        conf_refuse(conf, NULL, "it is %s; " REMEDY,
-                    size > CONF_MAX_SIZE ? "too large" : "not text in UTF-8");
+    if (size > CONF_MAX_SIZE) {
+        conf_refuse(conf, NULL, "it is larger than %d MiB; " REMEDY,
+                    CONF_MAX_SIZE >> 20);
+        return false;
+    }
+    if (memchr(data, '\0', size)) {
+        conf_refuse(conf, NULL, "it is not text in UTF-8; " REMEDY);
         return false;
     }
     conf->text = strndup(data, size);
