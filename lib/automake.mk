@@ -91,6 +91,8 @@ libpvrdma_memory_la_LIBADD = libpvrdma-base.la
 libpvrdma_memory_la_SOURCES = \
 	lib/memory/backing.c \
 	lib/memory/backing.h \
+	lib/memory/heap.c \
+	lib/memory/heap.h \
 	lib/memory/map-events.c \
 	lib/memory/map-events.h \
 	lib/memory/mappings.c \

@@ -500,6 +500,7 @@ tests_bench_registration_LDADD = -libverbs
 # Cases about registered memory.
 noinst_PROGRAMS += tests/memory-cases
 tests_memory_cases_SOURCES = \
+	tests/programs/memory/allocator.c \
 	tests/programs/memory/direct.c \
 	tests/programs/memory/freed.c \
 	tests/programs/memory/main.c \

@@ -32,7 +32,7 @@ struct area {
 /* Serializes registrations and the calls to map-events.h. */
 static pthread_mutex_t setup = PTHREAD_MUTEX_INITIALIZER;
 static bool is_set_up;          /* The next two are set. */
-static int events_error;        /* Why there are no events, or 0. */
+static bool has_events;         /* map-events.h is started. */
 static int maps_fd = -1;        /* For mappings_query(). */
 
 /* Guards what follows.  The event thread takes it, so a holder must not
@@ -45,6 +45,9 @@ static unsigned int next_area;          /* The one to overwrite next. */
 
 static _Atomic size_t n_watches;        /* Changes under the lock. */
 static _Atomic uint64_t n_changes;      /* Changes under the lock. */
+static _Atomic uint64_t n_started;      /* Changes under the lock. */
+
+atomic_bool watch_has_no_events;        /* Changes under 'setup'. */
 
 /* This thread has the lock, or waits for it. */
 static _Thread_local volatile bool is_locking
@@ -84,6 +87,7 @@ struct change {
     enum change_kind kind;
     uintptr_t start;            /* First byte. */
     uintptr_t end;              /* One past the last byte. */
+    uint64_t serial;            /* Watches from this one on are later. */
 };
 
 static struct watch *
@@ -110,8 +114,9 @@ apply_change(struct range_node *node, void *aux)
     const struct change *change = aux;
     struct watch *watch = watch_of(node);
 
-    if (change->kind == DISCARDED
-        && (watch->backing & ~BACKING_CAN_SHRINK) == BACKING_SHARED) {
+    if (watch->serial >= change->serial
+        || (change->kind == DISCARDED
+            && (watch->backing & ~BACKING_CAN_SHRINK) == BACKING_SHARED)) {
         return false;
     }
     if (change->kind != PROTECTED) {
@@ -146,7 +151,8 @@ forget_areas(uintptr_t start, uintptr_t end)
 static void
 handle_event(bool is_unmapped, uintptr_t start, uintptr_t end)
 {
-    struct change change = { is_unmapped ? UNMAPPED : DISCARDED, start, end };
+    struct change change = { is_unmapped ? UNMAPPED : DISCARDED, start, end,
+                             UINT64_MAX };
 
     if (is_unmapped) {
         forget_areas(start, end);
@@ -159,16 +165,21 @@ handle_event(bool is_unmapped, uintptr_t start, uintptr_t end)
     unlock_watches();
 }
 
+/* Applies a change that the front end reports.  A signal handler that has
+ * interrupted the lock's holder goes unnoticed. */
 static void
-report(enum change_kind kind, const void *base, size_t size)
+report(struct change change)
 {
-    struct change change = { kind, (uintptr_t) base,
-                             page_ceiling((uintptr_t) base + size) };
+    change.end = page_ceiling(change.end);
 
-    /* The kernel refuses an unaligned address.  A signal handler that has
-     * interrupted the lock's holder goes unnoticed. */
-    if (watch_is_in_use() && !is_locking && change.end > change.start
+    /* Without events, reports also keep 'areas' true between regions.  The
+     * kernel refuses an unaligned address. */
+    if ((watch_is_in_use() || watch_needs_reports()) && !is_locking
+        && change.end > change.start
         && page_floor(change.start) == change.start) {
+        if (change.kind == UNMAPPED) {
+            forget_areas(change.start, change.end);
+        }
         lock_watches();
         range_tree_visit(&watches, change.start, change.end, apply_change,
                          &change);
@@ -176,18 +187,49 @@ report(enum change_kind kind, const void *base, size_t size)
     }
 }
 
-/* The program is about to unmap the 'size' bytes at 'base'. */
+static void
+report_bytes(enum change_kind kind, const void *base, size_t size)
+{
+    report((struct change) { kind, (uintptr_t) base, (uintptr_t) base + size,
+                             UINT64_MAX });
+}
+
+/* The program is about to unmap the 'size' bytes at 'base', or has just mapped
+ * other memory there.  No other thread can have those addresses. */
 void
 watch_unmapping(const void *base, size_t size)
 {
-    report(UNMAPPED, base, size);
+    report_bytes(UNMAPPED, base, size);
+}
+
+/* Returns a number that separates the present watches from later ones. */
+uint64_t
+watch_serial(void)
+{
+    return atomic_load(&n_started);
+}
+
+/* The program has unmapped the pages that begin from 'start' up to 'end'.
+ * Another thread may have mapped and registered them again, so only watches
+ * from before watch_serial() returned 'serial' lose them. */
+void
+watch_unmapped(uintptr_t start, uintptr_t end, uint64_t serial)
+{
+    report((struct change) { UNMAPPED, page_ceiling(start), end, serial });
+}
+
+/* The program has discarded the contents of these bytes. */
+void
+watch_discarded(const void *base, size_t size)
+{
+    report_bytes(DISCARDED, base, size);
 }
 
 /* The program is about to take a permission from these bytes. */
 void
 watch_protecting(const void *base, size_t size)
 {
-    report(PROTECTED, base, size);
+    report_bytes(PROTECTED, base, size);
 }
 
 /* The program is about to advise MADV_FREE for these bytes.  Pinned pages stay
@@ -286,6 +328,21 @@ find_page(struct search search)
     return found;
 }
 
+/* Returns whether a watch may have some of the 'size' bytes at 'base'. */
+bool
+watch_overlaps(const void *base, size_t size)
+{
+    uintptr_t start = (uintptr_t) base;
+
+    if (is_locking) {
+        return true;
+    }
+    lock_watches();
+    bool found = range_tree_visit(&watches, start, start + size, NULL, NULL);
+    unlock_watches();
+    return found;
+}
+
 /* For a module that keeps pointers into regions: returns whether some of the
  * 'size' bytes at 'base' may have been lost, or made unreadable, after
  * watch_n_changes() returned 'since'. */
@@ -342,7 +399,7 @@ find_area(const struct watch *watch)
 /* What subscribe() finds out. */
 struct survey {
     unsigned int backing;       /* enum backing_flags. */
-    int error;                  /* Why some events are not reported, or 0. */
+    bool lacks_events;          /* Some changes are not reported. */
 };
 
 /* A mapping_visitor for the struct survey 'aux'. */
@@ -354,34 +411,27 @@ subscribe_mapping(const struct mapping *mapping, void *aux)
     struct survey *survey = aux;
 
     survey->backing |= area.backing;
-    if (events_error) {
-        return 0;
-    }
+
     /* First, so that the earliest event finds the entry. */
     lock_watches();
     areas[next_area++ % N_AREAS] = area;
     unlock_watches();
 
-    int error = map_events_subscribe(area.start, area.end);
-    if (error) {
+    if (has_events && map_events_subscribe(area.start, area.end)) {
         forget_areas(area.start, area.end);
 
         /* Files are unmapped by calls that the front end interposes. */
-        survey->error = mapping->has_file ? survey->error : error;
+        survey->lacks_events |= !mapping->has_file;
     }
     return 0;
 }
 
-/* Finds what is behind 'watch', and subscribes to its events.  Returns 0, or
- * why some are not reported. */
-static int
+/* Finds what is behind 'watch', and subscribes to its events. */
+static void
 subscribe(struct watch *watch)
 {
-    struct survey survey = { find_area(watch).backing, events_error };
-
-    /* Without events nothing is cached, and the text would be read for each
-     * region. */
-    int error = survey.backing || (events_error && maps_fd < 0)
+    struct survey survey = { find_area(watch).backing, !has_events };
+    int error = survey.backing
                 ? 0 : mappings_query(maps_fd, watch->node.start,
                                      watch->node.end, subscribe_mapping,
                                      &survey);
@@ -390,7 +440,9 @@ subscribe(struct watch *watch)
     if (survey.backing & BACKING_CAN_SHRINK) {
         atomic_fetch_or(&watch->flags, WATCH_ASK);
     }
-    return survey.error ? survey.error : error;
+    if (survey.lacks_events || error) {
+        atomic_store(&watch_has_no_events, true);
+    }
 }
 
 /* Returns whether the range from 'start' to 'end' has at most 'max_size'
@@ -431,7 +483,7 @@ unsubscribe(const struct watch *watch)
     size_t max_size = MAX_RELEASE(watch->node.end - watch->node.start);
     struct area area = find_area(watch);
 
-    if (!events_error && can_release(area.start, area.end, max_size)) {
+    if (has_events && can_release(area.start, area.end, max_size)) {
         mappings_query(maps_fd, area.end ? area.start : watch->node.start,
                        area.end ? area.end : watch->node.end, release_mapping,
                        &max_size);
@@ -464,6 +516,7 @@ forget_setup(void)
     mappings_close(maps_fd);
     maps_fd = -1;
     is_set_up = false;
+    atomic_store(&watch_has_no_events, false);
     memset(areas, 0, sizeof areas);
 }
 
@@ -489,9 +542,8 @@ register_fork_handler(void)
 }
 
 /* Starts 'watch', which is zeroed but for WATCH_PLAIN, on the 'size' > 0 bytes
- * at 'base'.  Stores 0 in '*whyp', or the reason why only the interposed calls
- * are noticed: ECANCELED if the user asked for that, or an errno.  Returns 0
- * or ENOMEM. */
+ * at 'base'.  Stores 0 in '*whyp', or EAGAIN if no change will be noticed
+ * because other threads never paused unmapping.  Returns 0 or ENOMEM. */
 int
 watch_start(struct watch *watch, void *base, size_t size, int *whyp)
 {
@@ -510,17 +562,18 @@ watch_start(struct watch *watch, void *base, size_t size, int *whyp)
     if (!is_set_up) {
         is_set_up = true;
         maps_fd = high_fd_move(mappings_open());
-        events_error = environment_flag("PVRDMA_USERFAULTFD", true)
-                       ? map_events_start(handle_event) : ECANCELED;
+        has_events = environment_flag("PVRDMA_USERFAULTFD", true)
+                     && !map_events_start(handle_event);
     }
     /* A watch that an earlier mapping's event could hit stays out of the tree:
      * it would fail accesses to good memory. */
-    *whyp = events_error ? 0 : map_events_drain();
+    *whyp = has_events ? map_events_drain() : 0;
     if (*whyp) {
         watch->node.end = 0;
     } else {
-        *whyp = subscribe(watch);
+        subscribe(watch);
         lock_watches();
+        watch->serial = atomic_fetch_add(&n_started, 1);
         range_tree_insert(&watches, &watch->node);
         atomic_fetch_add(&n_watches, 1);
         unlock_watches();

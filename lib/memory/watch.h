@@ -14,7 +14,7 @@
  *
  *     change                      known by              later accesses
  *     munmap, free, mremap,       map-events.h, and     fail on those pages
- *     mmap over it, DONTNEED      watch_unmapping()
+ *     mmap over it, DONTNEED      the front end
  *     MADV_FREE                   watch_begin_lazy()    work on
  *     mprotect                    watch_protecting()    ask the kernel first
  *     truncation of a file        nothing               ask the kernel first
@@ -23,7 +23,8 @@
  * the change is not protected.
  *
  * Place: each region has a watch (verbs/mr.h).  The front end reports the
- * calls that it interposes.
+ * calls that it interposes.  Once a watch gets no events, that includes the
+ * allocator's calls (heap.h).
  *
  * Life cycle: watch_start() .. watch_stop().  The first watch starts a thread,
  * and watch_shut_down() ends it.  A child of fork() starts without watches.
@@ -60,12 +61,23 @@ struct watch {
     /* Immutable from watch_start() on. */
     unsigned int backing;       /* enum backing_flags of its mappings. */
     struct range_node node;     /* Its whole pages. */
+    uint64_t serial;            /* watch_serial() before its start. */
     _Atomic uint64_t *lost;     /* A bit per page; NULL: not started. */
 
     _Atomic uint64_t few_lost;  /* 'lost', if 64 pages are enough. */
     uint64_t changed_at;        /* watch_n_changes() after its last change;
                                  * guarded by the lock of the watches. */
 };
+
+extern atomic_bool watch_has_no_events __attribute__((visibility("hidden")));
+
+/* Returns whether some watch since watch_shut_down() has lacked events, and so
+ * depends on the front end's reports. */
+static inline bool
+watch_needs_reports(void)
+{
+    return atomic_load_explicit(&watch_has_no_events, memory_order_relaxed);
+}
 
 /* Returns whether WATCH_PLAIN is set and accesses need no further check. */
 static inline bool
@@ -91,7 +103,11 @@ bool watch_is_intact(const struct watch *watch);
 bool watch_is_in_use(void);
 uint64_t watch_n_changes(void);
 bool watch_has_changed(const void *base, size_t size, uint64_t since);
+bool watch_overlaps(const void *base, size_t size);
+uint64_t watch_serial(void);
 void watch_unmapping(const void *base, size_t size);
+void watch_unmapped(uintptr_t start, uintptr_t end, uint64_t serial);
+void watch_discarded(const void *base, size_t size);
 void watch_protecting(const void *base, size_t size);
 bool watch_begin_lazy(struct range_node *call, const void *base, size_t size);
 void watch_end_lazy(struct range_node *call);

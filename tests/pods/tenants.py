@@ -116,7 +116,7 @@ def test_seccomp(bed):
     talk(a, qa, b, qb)
     for pod in ours, plain:
         shown = ask_agent('node1', 'pvrdma/show', ports()[namespace, pod.name])
-        want(('userfaultfd is forbidden' in shown) == (pod is plain), shown)
+        want('not protected' not in shown, shown)
         want('not permitted' in pod.run('! unshare --user true'), 'unshare')
 
 

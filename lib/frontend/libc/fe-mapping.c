@@ -4,15 +4,10 @@
 
 /* The C library's calls that change mappings, for watch.h.
  *
- * userfaultfd reports neither mprotect() nor shmdt().  It reports munmap(),
- * but only afterward, not for files on a disk, and not at all where a seccomp
- * profile forbids it.  madvise() and mremap() each have a flag whose effect
- * the reports do not tell.
- *
- * UCX, libfabric and Open MPI patch the code that dlsym() finds under these
- * names, in order to see the C library's own calls, as in free().  So each
- * definition here has the C library's symbol version, but hidden: a program's
- * calls bind to it, and dlsym() passes it over.
+ * userfaultfd reports neither mprotect() nor shmdt().  It reports the other
+ * calls only afterward, not for files on a disk, and not at all where a
+ * seccomp profile forbids it.  madvise() and mremap() each have a flag whose
+ * effect the reports do not tell.
  *
  * Allocators make these calls before the constructors have run, and dlsym()
  * allocates.  Until then the system calls are made directly. */
@@ -25,25 +20,19 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-#include "frontend/libibverbs/frontend.h"
+#include "frontend/libc/interpose.h"
 #include "frontend/libibverbs/next.h"
 #include "memory/mappings.h"
 #include "memory/watch.h"
 
-/* Declares interposed_NAME(), and exports it as NAME@VERSION.  Only the
- * attribute survives link-time optimization. */
-#if __has_attribute(symver)
-#define INTERPOSE(NAME, VERSION) \
-    FE_EXPORT __attribute__((symver(#NAME "@" VERSION))) \
-    __typeof__(NAME) interposed_##NAME
-#else
-#define INTERPOSE(NAME, VERSION) \
-    __asm__(".symver interposed_" #NAME ", " #NAME "@" VERSION); \
-    FE_EXPORT __typeof__(NAME) interposed_##NAME
+#ifndef MADV_DONTNEED_LOCKED
+#define MADV_DONTNEED_LOCKED 24
 #endif
 
 INTERPOSE(ioctl, LIBC_BASE_VERSION);
 INTERPOSE(madvise, LIBC_BASE_VERSION);
+INTERPOSE(mmap, LIBC_BASE_VERSION);
+INTERPOSE(mmap64, LIBC_BASE_VERSION);
 INTERPOSE(mprotect, LIBC_BASE_VERSION);
 INTERPOSE(mremap, LIBC_BASE_VERSION);
 INTERPOSE(munmap, LIBC_BASE_VERSION);
@@ -55,6 +44,29 @@ INTERPOSE(shmdt, LIBC_BASE_VERSION);
     (next_functions.NAME \
      ? (long) ((__typeof__(&(NAME))) next_functions.NAME)(__VA_ARGS__) \
      : syscall(SYS_##NAME, __VA_ARGS__))
+
+/* A region at the new addresses has lost its pages, to this call or to one
+ * that went unnoticed. */
+void *
+interposed_mmap(void *base, size_t size, int protection, int flags, int fd,
+                off_t offset)
+{
+    /* NOLINTNEXTLINE(performance-no-int-to-ptr): it is an address. */
+    void *result = (void *) CALL_NEXT(mmap, base, size, protection, flags, fd,
+                                      offset);
+
+    if (result != MAP_FAILED) {
+        watch_unmapping(result, size);
+    }
+    return result;
+}
+
+void *
+interposed_mmap64(void *base, size_t size, int protection, int flags, int fd,
+                  off64_t offset)
+{
+    return interposed_mmap(base, size, protection, flags, fd, offset);
+}
 
 int
 interposed_munmap(void *base, size_t size)
@@ -90,6 +102,11 @@ interposed_madvise(void *base, size_t size, int advice)
 
     if (is_lazy) {
         watch_end_lazy(&call);
+    } else if ((advice == MADV_DONTNEED || advice == MADV_DONTNEED_LOCKED
+                || advice == MADV_REMOVE)
+               && (!result || errno == ENOMEM)) {
+        /* With ENOMEM the kernel has skipped a hole, and done the rest. */
+        watch_discarded(base, size);
     }
     return result;
 }
@@ -103,10 +120,16 @@ interposed_mremap(void *base, size_t size, size_t new_size, int flags, ...)
     void *to = flags & ~MREMAP_MAYMOVE ? va_arg(args, void *) : NULL;
     va_end(args);
 
+    uintptr_t start = (uintptr_t) base;
+    uint64_t serial = watch_serial();
+
     /* NOLINTNEXTLINE(performance-no-int-to-ptr): it is an address. */
     void *result = (void *) CALL_NEXT(mremap, base, size, new_size, flags, to);
-    if (result != MAP_FAILED && flags & MREMAP_DONTUNMAP) {
-        watch_unmapping(base, size);    /* The pages have left. */
+    if (result == base) {
+        watch_unmapped(start + new_size, start + size, serial);
+    } else if (result != MAP_FAILED) {
+        watch_unmapped(start, start + size, serial);
+        watch_unmapping(result, new_size);
     }
     return result;
 }

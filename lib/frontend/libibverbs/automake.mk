@@ -84,7 +84,9 @@ pkglib_LTLIBRARIES += libpvrdma-ibverbs.la
 libpvrdma_ibverbs_la_CPPFLAGS = $(FE_CPPFLAGS) \
 	-DLIBC_BASE_VERSION=\"$(LIBC_BASE_VERSION)\"
 libpvrdma_ibverbs_la_SOURCES = \
+	lib/frontend/libc/fe-malloc.c \
 	lib/frontend/libc/fe-mapping.c \
+	lib/frontend/libc/interpose.h \
 	lib/frontend/libibverbs/moved-symbols.c \
 	lib/frontend/libibverbs/old-glibc.c \
 	lib/frontend/libibverbs/sanitizers.c

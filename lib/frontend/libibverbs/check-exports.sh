@@ -39,9 +39,9 @@ printf '%s\n' epoll_pwait epoll_pwait2 epoll_wait poll ppoll \
 # What sanitizers.c has.
 printf '%s\n' __asan_default_options __tsan_default_suppressions \
     >>"$tmp/expected"
-# What fe-mapping.c has, under hidden versions.
-printf "%s@$base\n" ioctl madvise mprotect mremap munmap shmdt \
-    >>"$tmp/expected"
+# What fe-malloc.c and fe-mapping.c have, under hidden versions.
+printf "%s@$base\n" brk free malloc_trim realloc sbrk \
+    ioctl madvise mmap mmap64 mprotect mremap munmap shmdt >>"$tmp/expected"
 echo pkey_mprotect@GLIBC_2.27 >>"$tmp/expected"
 sort -o "$tmp/expected" "$tmp/expected"
 nm -D --defined-only --with-symbol-versions "$module" \

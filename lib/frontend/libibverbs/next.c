@@ -20,6 +20,14 @@ find_object(const void *function)
     return dladdr(function, &info) ? info.dli_fbase : NULL;
 }
 
+/* Returns whether the C library defines 'function'. */
+bool
+next_is_in_libc(const void *function)
+{
+    return find_object(function)
+           == find_object(dlsym(RTLD_NEXT, "gnu_get_libc_version"));
+}
+
 __attribute__((constructor))
 static void
 find_all(void)
@@ -28,11 +36,10 @@ find_all(void)
     NEXT_FUNCTIONS
 #undef NEXT_FUNCTION
 
-    const void *libc = find_object(dlsym(RTLD_NEXT, "gnu_get_libc_version"));
-    next_waits_are_plain = find_object(NEXT(poll)) == libc
-                           && find_object(NEXT(ppoll)) == libc
-                           && find_object(NEXT(epoll_wait)) == libc
-                           && find_object(NEXT(epoll_pwait)) == libc;
+    next_waits_are_plain = next_is_in_libc(NEXT(poll))
+                           && next_is_in_libc(NEXT(ppoll))
+                           && next_is_in_libc(NEXT(epoll_wait))
+                           && next_is_in_libc(NEXT(epoll_pwait));
 }
 
 /* Substitutes for the stat() family, which glibc exports only since 2.33. */

@@ -18,6 +18,7 @@
 
 #define NEXT_FUNCTIONS \
     NEXT_FUNCTION(access) \
+    NEXT_FUNCTION(brk) \
     NEXT_FUNCTION(canonicalize_file_name) \
     NEXT_FUNCTION(chdir) \
     NEXT_FUNCTION(close) \
@@ -42,6 +43,8 @@
     NEXT_FUNCTION(llistxattr) \
     NEXT_FUNCTION(lstat) \
     NEXT_FUNCTION(madvise) \
+    NEXT_FUNCTION(malloc_trim) \
+    NEXT_FUNCTION(mmap) \
     NEXT_FUNCTION(mprotect) \
     NEXT_FUNCTION(mremap) \
     NEXT_FUNCTION(munmap) \
@@ -57,6 +60,7 @@
     NEXT_FUNCTION(readlink) \
     NEXT_FUNCTION(readlinkat) \
     NEXT_FUNCTION(realpath) \
+    NEXT_FUNCTION(sbrk) \
     NEXT_FUNCTION(scandir) \
     NEXT_FUNCTION(scandirat) \
     NEXT_FUNCTION(shmdt) \
@@ -79,6 +83,7 @@ extern struct next_functions next_functions;
  * and not to another interposer. */
 extern bool next_waits_are_plain;
 
+bool next_is_in_libc(const void *function);
 void *next_find_substitute(const char *name);
 
 /* Returns the next definition of NAME; errno is kept. */

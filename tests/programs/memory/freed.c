@@ -161,6 +161,13 @@ lose_by_mremap(uint8_t *base)
 }
 
 static bool
+lose_by_shrinking(uint8_t *base)
+{
+    CHECK(mremap(base, SIZE, PAGE, 0) == base);
+    return false;
+}
+
+static bool
 lose_by_moving_pages(uint8_t *base)
 {
     uint8_t *target = mremap(base, SIZE, SIZE,
@@ -213,26 +220,27 @@ static const struct loss {
     const char *name;
     uint8_t *(*get)(void);
     bool (*lose)(uint8_t *);
-    bool is_interposed;         /* It is noticed without userfaultfd. */
 } losses[] = {
-    { "munmap", get_pages, lose_by_munmap, true },
-    { "munmap, mmap", get_pages, lose_by_reuse, true },
-    { "SYS_munmap, mmap", get_pages, lose_by_syscall, false },
-    { "MAP_FIXED", get_pages, lose_by_mmap, false },
-    { "free", get_block, lose_by_free, false },
-    { "mremap", get_pages, lose_by_mremap, false },
-    { "MREMAP_DONTUNMAP", get_pages, lose_by_moving_pages, true },
-    { "MADV_DONTNEED", get_pages, lose_by_madvise, false },
-#ifndef __SANITIZE_ADDRESS__     /* Its mprotect() calls the C library's. */
-    { "mprotect", get_pages, lose_by_mprotect, true },
-    { "pkey_mprotect", get_pages, lose_by_pkey_mprotect, true },
+    { "munmap", get_pages, lose_by_munmap },
+    { "munmap, mmap", get_pages, lose_by_reuse },
+    { "SYS_munmap, mmap", get_pages, lose_by_syscall },
+    { "MAP_FIXED", get_pages, lose_by_mmap },
+    { "free", get_block, lose_by_free },
+    { "mremap", get_pages, lose_by_mremap },
+    { "mremap to less", get_pages, lose_by_shrinking },
+    { "MREMAP_DONTUNMAP", get_pages, lose_by_moving_pages },
+    { "MADV_DONTNEED", get_pages, lose_by_madvise },
+#ifndef __SANITIZE_ADDRESS__     /* It calls the C library's functions. */
+    { "map over a file", get_disk_file, lose_by_mmap },
+    { "mprotect", get_pages, lose_by_mprotect },
+    { "pkey_mprotect", get_pages, lose_by_pkey_mprotect },
 #endif
-    { "unmap a sealed memfd", get_sealed, lose_by_reuse, true },
-    { "truncate a memfd", get_memfd, lose_by_truncation, false },
-    { "truncate a private file", get_private_file, lose_by_truncation, false },
-    { "truncate a file", get_disk_file, lose_by_truncation, false },
-    { "unmap a file", get_disk_file, lose_by_reuse, true },
-    { "shmdt", get_segment, lose_by_shmdt, true },
+    { "unmap a sealed memfd", get_sealed, lose_by_reuse },
+    { "truncate a memfd", get_memfd, lose_by_truncation },
+    { "truncate a private file", get_private_file, lose_by_truncation },
+    { "truncate a file", get_disk_file, lose_by_truncation },
+    { "unmap a file", get_disk_file, lose_by_reuse },
+    { "shmdt", get_segment, lose_by_shmdt },
 };
 
 static void
@@ -272,7 +280,7 @@ try_loss(const struct loss *loss, enum ibv_wr_opcode opcode)
 }
 
 static void
-try_losses(bool only_interposed)
+test_lost(void)
 {
     static const enum ibv_wr_opcode opcodes[] = {
         IBV_WR_RDMA_WRITE, IBV_WR_RDMA_READ, IBV_WR_SEND,
@@ -286,23 +294,9 @@ try_losses(bool only_interposed)
         }
 #endif
         for (size_t j = 0; j < sizeof opcodes / sizeof *opcodes; j++) {
-            if (losses[i].is_interposed || !only_interposed) {
-                try_loss(&losses[i], opcodes[j]);
-            }
+            try_loss(&losses[i], opcodes[j]);
         }
     }
-}
-
-static void
-test_lost(void)
-{
-    try_losses(false);
-}
-
-static void
-test_lost_interposed(void)
-{
-    try_losses(true);
 }
 
 /* What a kernel's device survives. */
@@ -474,7 +468,6 @@ show(void)
 
 const struct memory_case freed_cases[] = {
     { "lost", test_lost },
-    { "lost-interposed", test_lost_interposed },
     { "kept", test_kept },
     { "unsent", test_unsent },
     { "churn", test_churn },

@@ -19,7 +19,8 @@ static const struct memory_case *
 find_case(const char *name)
 {
     static const struct memory_case *const groups[] = {
-        freed_cases, private_cases, trace_cases, direct_cases, NULL,
+        allocator_cases, freed_cases, private_cases, trace_cases,
+        direct_cases, NULL,
     };
 
     for (size_t i = 0; groups[i]; i++) {

@@ -69,6 +69,7 @@ struct memory_case {
     void (*run)(void);
 };
 
+extern const struct memory_case allocator_cases[];
 extern const struct memory_case freed_cases[];
 extern const struct memory_case private_cases[];
 extern const struct memory_case trace_cases[];

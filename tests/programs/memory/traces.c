@@ -23,8 +23,9 @@ static void
 test_symbols(void)
 {
     static const char *const names[] = {
-        "brk", "madvise", "mmap", "mprotect", "mremap", "munmap",
-        "pkey_mprotect", "sbrk", "shmat", "shmdt",
+        "brk", "free", "madvise", "malloc_trim", "mmap", "mmap64", "mprotect",
+        "mremap", "munmap", "pkey_mprotect", "realloc", "sbrk", "shmat",
+        "shmdt",
     };
     void *libc = dlopen(LIBC_SO, RTLD_NOW | RTLD_NOLOAD);
 
