@@ -202,6 +202,7 @@ utilities_pvrdma_ctl_SOURCES = \
 	utilities/ctl/doctor/doctor-roce.c \
 	utilities/ctl/doctor/doctor-selinux.c \
 	utilities/ctl/doctor/doctor-server.c \
+	utilities/ctl/doctor/doctor-upgrade.c \
 	utilities/ctl/doctor/doctor.c \
 	utilities/ctl/doctor/doctor.h \
 	utilities/ctl/doctor/qemu-probe.c \

@@ -55,6 +55,7 @@
 #include "agent/util/events.h"
 #include "command-line.h"
 #include "common/appctl.h"
+#include "common/host-keys.h"
 #include "common/ovs-compat.h"
 #include "common/stall-guard.h"
 #include "daemon.h"
@@ -361,6 +362,16 @@ read_keys(const struct host_config *hc, bool new)
         return;
     }
     keys_due = LLONG_MAX;
+    for (size_t i = 0; i < ARRAY_SIZE(files); i++) {
+        struct stat st;
+
+        if (!stat(files[i], &st) && st.st_size > HOST_KEYS_MAX_MIB << 20) {
+            VLOG_ERR("%s is larger than %d MiB, so the keys are not read; "
+                     "name a file with only the key or certificate", files[i],
+                     HOST_KEYS_MAX_MIB);
+            return;
+        }
+    }
     longer = !longer;
     char *key = spell(hc->private_key, longer);
     char *cert = spell(hc->certificate, longer);

@@ -175,7 +175,7 @@ doctor_check_definitions(struct doctor *doctor, const char *server)
     ovsdb_idl_set_leader_only(idl, false);
     hostnames_pre(idl);
     outcome_pre(&r.ctx);
-    pvctl_pre(&r.ctx, &pvrec_table_port_gid);
+    pvctl_pre(&r.ctx, &pvrec_table_port_gid, &pvrec_table_native_endpoint);
     for (ovsdb_idl_run(idl);
          !ovsdb_idl_has_ever_connected(idl) && ovsdb_idl_is_alive(idl)
          && time_msec() < deadline; ovsdb_idl_run(idl)) {
@@ -188,6 +188,7 @@ doctor_check_definitions(struct doctor *doctor, const char *server)
         hostnames_read(idl);
         doctor_read_heartbeats(doctor, idl);
         review(&r);
+        doctor_check_upgrade(doctor, idl);
     } else {
         doctor_report(doctor, DOCTOR_SKIP, "definition",
                       "give a longer --timeout", "%s did not send them",

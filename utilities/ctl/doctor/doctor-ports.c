@@ -195,6 +195,7 @@ check_vm(struct doctor *doctor, const char *name, const struct json *port)
         if (vm) {
             doctor->has_vm = true;
             doctor_check_code(doctor, name, probe_get_integer(session, "pid"));
+            doctor_check_device_socket(doctor, name);
         }
         if (problem[0]) {
             doctor_report(doctor, DOCTOR_WARN, "vm", NULL, "%s: %s", name,

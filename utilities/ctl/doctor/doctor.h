@@ -101,6 +101,8 @@ void doctor_fetch_expiry(struct doctor *, const char *target,
 void doctor_check_server_keys(struct doctor *);
 void doctor_check_cluster(struct doctor *);
 void doctor_check_definitions(struct doctor *, const char *server);
+void doctor_check_upgrade(struct doctor *, const struct ovsdb_idl *);
+void doctor_check_device_socket(struct doctor *, const char *port);
 void doctor_read_heartbeats(struct doctor *, const struct ovsdb_idl *);
 void doctor_read_clock(struct doctor *, const char *host,
                        const struct probe *);

@@ -1,0 +1,199 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+
+/* The doctor's check of what needs a step of howto/upgrading.  It reads only
+ * what agents of release 0.8.0 write too, so it can run before the upgrade. */
+
+#include <config.h>
+
+#include <grp.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include "base/text.h"
+#include "common/gateway-keys.h"
+#include "common/host-features.h"
+#include "common/peer-list.h"
+#include "common/port-terms.h"
+#include "common/setting.h"
+#include "ctl/db/pvctl.h"
+#include "ctl/doctor/doctor.h"
+#include "sset.h"
+#include "util.h"
+
+#define CHECK "upgrade"
+#define STEP " (howto/upgrading)"
+
+static bool
+is_asked_for(const struct doctor *doctor, const char *switch_,
+             const char *port)
+{
+    return !doctor->port
+           || (!strcmp(port, doctor->port)
+               && (!doctor->bridge || !strcmp(doctor->bridge, switch_)));
+}
+
+static char *
+make_key(const char *switch_, int64_t vlan, const char *gid)
+{
+    return xasprintf("%s\t%"PRId64"\t%s", switch_, vlan, gid);
+}
+
+static void
+check_addresses(struct doctor *doctor, const struct ovsdb_idl *idl)
+{
+    struct sset natives = SSET_INITIALIZER(&natives);
+    const struct pvrec_native_endpoint *native = NULL;
+    const struct pvrec_port_gid *g = NULL;
+
+    PVREC_NATIVE_ENDPOINT_FOR_EACH (native, idl) {
+        sset_add_and_free(&natives, make_key(native->switch_, native->vlan,
+                                             native->gid));
+    }
+    PVREC_PORT_GID_FOR_EACH (g, idl) {
+        char *key = make_key(g->switch_, g->vlan, g->gid);
+
+        if (is_asked_for(doctor, g->switch_, g->port)
+            && sset_find_and_delete(&natives, key)) {
+            doctor_report(doctor, DOCTOR_WARN, CHECK, "give the port another "
+                          "address, or use \"pvrdma-ctl native-del\"" STEP,
+                          "port %s has the address %s of a native endpoint, "
+                          "which gets the traffic for that address", g->port,
+                          g->gid);
+        }
+        free(key);
+    }
+    sset_destroy(&natives);
+}
+
+static void
+check_terms(struct doctor *doctor, const struct pvrec_port *port)
+{
+    const struct pvrec_port_binding *holder = pvctl_port_holder(port);
+    const struct pvrec_port_binding *b = NULL;
+    char *loss = NULL;
+
+    if (!holder || !pvctl_port_follows_vm(port)) {
+        return;
+    }
+
+    struct pvrec_port_binding *target = pvctl_bindings_of(port->switch_,
+                                                          port->name);
+    PVREC_PORT_BINDING_FOR_EACH_EQUAL (b, target, pvctl_indexes.binding) {
+        if (!loss && b != holder && !pvctl_binding_is_unfit(port, b)
+            && !smap_get(&b->options, PORT_TERMS_FAULTY)
+            && pvctl_host_alive(b->host)) {
+            loss = port_terms_find_loss(holder, b);
+        }
+    }
+    pvrec_port_binding_index_destroy_row(target);
+    if (loss) {
+        doctor_report(doctor, DOCTOR_WARN, CHECK, "make the setting on each "
+                      "host, or with \"pvrdma-ctl port-set\"" STEP,
+                      "a VM can neither migrate nor be saved: %s", loss);
+    }
+    free(loss);
+}
+
+/* Earlier releases left the names of deleted ports and groups on lists. */
+static void
+check_peers(struct doctor *doctor, const struct pvrec_port *port)
+{
+    for (size_t i = 0; i < port->n_allowed_peers; i++) {
+        const char *peer = port->allowed_peers[i];
+        const char *group = peer_list_get_group(peer);
+
+        if (group ? !pvctl_group_find(port->switch_, group)
+            : peer_list_is_port(peer)
+              && !pvctl_port_find(port->switch_, peer)) {
+            doctor_report(doctor, DOCTOR_WARN, CHECK,
+                          "take it off the list, or define it" STEP,
+                          "the peer %s of port %s matches nothing, so whoever "
+                          "gets that name is admitted", peer, port->name);
+        }
+    }
+}
+
+static bool
+has_older_agent(const struct ovsdb_idl *idl)
+{
+    const struct pvrec_host *host = NULL;
+
+    PVREC_HOST_FOR_EACH (host, idl) {
+        if (!smap_get(&host->features, HOST_FEATURE_IDS)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Neither scripts nor the NQNs of an older gateway's guest can be seen. */
+static void
+foretell(struct doctor *doctor, const struct ovsdb_idl *idl)
+{
+    struct sset served = SSET_INITIALIZER(&served);
+    const struct pvrec_port_binding *b = NULL;
+    const struct pvrec_switch *sw = NULL;
+
+    PVREC_SWITCH_FOR_EACH (sw, idl) {
+        if (!smap_get(&sw->options, SETTING_PROTECT_TRAFFIC)) {
+            doctor_report(doctor, DOCTOR_WARN, CHECK, "add --end-traffic to "
+                          "scripts that are to do that" STEP, "pvrdma-ctl "
+                          "refuses to end the traffic of switch %s", sw->name);
+        }
+    }
+    PVREC_PORT_BINDING_FOR_EACH (b, idl) {
+        if (smap_get(&b->options, GATEWAY_KEY_FOR)) {
+            sset_add(&served, smap_get(&b->options, GATEWAY_KEY_FOR));
+        }
+    }
+    if (!sset_is_empty(&served)) {
+        doctor_report(doctor, DOCTOR_WARN, CHECK, "compare their "
+                      "/etc/nvme/hostnqn before you replace the gateways" STEP,
+                      "%"PRIuSIZE" VMs use NVMe gateways, and a new gateway "
+                      "refuses the host NQN of another VM or of a host",
+                      sset_count(&served));
+    }
+    sset_destroy(&served);
+}
+
+void
+doctor_check_upgrade(struct doctor *doctor, const struct ovsdb_idl *idl)
+{
+    const struct pvrec_port *port = NULL;
+
+    check_addresses(doctor, idl);
+    PVREC_PORT_FOR_EACH_BYINDEX (port, pvctl_indexes.port) {
+        if (is_asked_for(doctor, port->switch_, port->name)) {
+            check_terms(doctor, port);
+            check_peers(doctor, port);
+        }
+    }
+    if (!doctor->port && has_older_agent(idl)) {
+        foretell(doctor, idl);
+    }
+}
+
+/* Checks the socket that the unit makes for the device of 'port'. */
+void
+doctor_check_device_socket(struct doctor *doctor, const char *port)
+{
+    char *path = xasprintf("/run/pvrdma-vm/%s.sock", port);
+    const struct group *kvm = getgrnam("kvm");
+    struct stat st;
+
+    if (kvm && !lstat(path, &st) && st.st_gid == kvm->gr_gid
+        && st.st_mode & S_IWGRP) {
+        char *remedy = xasprintf("restart the device when its VM is down; a "
+                                 "QEMU that is neither root's nor libvirt's "
+                                 "then needs \"pvrdma-vm-unit --user USER "
+                                 "start %s\"" STEP, SHELL_WORD(port));
+
+        doctor_report(doctor, DOCTOR_WARN, CHECK, remedy,
+                      "each member of the group kvm can open %s", path);
+        free(remedy);
+    }
+    free(path);
+}
