@@ -49,8 +49,7 @@ def check_port(own: mark.Mark, name: str) -> None:
 def main(bindir: Path, operation: str, timeout_s: float,
          database_timeout_s: float = DATABASE_TIMEOUT_S) -> int:
     try:
-        domain = xmltree.parse(
-            xmltree.read(sys.stdin.buffer))
+        domain = xmltree.parse(xmltree.read(sys.stdin.buffer))
         own = mark.read(domain)
         if not own:
             return 0

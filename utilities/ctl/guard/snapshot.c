@@ -280,7 +280,8 @@ read_binding(struct port_state *port, const struct pvrec_port_binding *b)
     port->by_hand = port->by_hand || !is_defined;
     port->is_awaited = port->is_awaited || smap_get(&b->options, "saved")
                        || (is_alive && smap_get(&b->options, "moving"));
-    if (is_alive && (!is_defined || smap_get(&b->options, PORT_TERMS_OWN_PEERS))
+    if (is_alive
+        && (!is_defined || smap_get(&b->options, PORT_TERMS_OWN_PEERS))
         && !smap_get(&b->options, GATEWAY_KEY_FOR)) {
         sset_from_delimited_string(
             &peers, smap_get_def(&b->options, "allowed-peers", ""), ",");

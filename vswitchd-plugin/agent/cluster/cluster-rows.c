@@ -244,7 +244,7 @@ sync_host(const struct rows *rows, const struct host_config *hc,
     smap_add(&features, HOST_FEATURE_TRANSPORT, "true");
     smap_add(&features, HOST_FEATURE_GATEWAY, "true");
     smap_add(&features, HOST_FEATURE_HANDOVER, "true");
-    host_nqns_add_features(&row->features, &features);
+    host_nqns_add_features(cluster_source->ports, &row->features, &features);
     witness_add_features(&features);
     realise_add_features(&features);
     roce_uplinks_add_features(&features);

@@ -9,7 +9,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "agent/cluster/cluster.h"
 #include "agent/cluster/logical-ports.h"
 #include "agent/cluster/ownership.h"
 #include "agent/port/port.h"
@@ -180,7 +179,8 @@ add_port(struct port *port, const struct smap *old, struct smap *features)
 
 /* 'old' has the features that the database has now. */
 void
-host_nqns_add_features(const struct smap *old, struct smap *features)
+host_nqns_add_features(const struct hmap *ports, const struct smap *old,
+                       struct smap *features)
 {
     struct ds list = DS_EMPTY_INITIALIZER;
     struct port *port = NULL;
@@ -190,7 +190,7 @@ host_nqns_add_features(const struct smap *old, struct smap *features)
         smap_add(features, prefixes[HOSTS], ds_cstr(&list));
     }
     ds_destroy(&list);
-    HMAP_FOR_EACH (port, node, cluster_source->ports) {
+    HMAP_FOR_EACH (port, node, ports) {
         add_port(port, old, features);
     }
 }
@@ -199,12 +199,12 @@ host_nqns_add_features(const struct smap *old, struct smap *features)
 
 /* Adds this host's owners of 'nqn', which the database may have yet to get. */
 static void
-add_own(const char *nqn, struct sset sets[N_RIGHTS])
+add_own(const struct hmap *ports, const char *nqn, struct sset sets[N_RIGHTS])
 {
     struct ds list = DS_EMPTY_INITIALIZER;
     const struct port *port = NULL;
 
-    HMAP_FOR_EACH (port, node, cluster_source->ports) {
+    HMAP_FOR_EACH (port, node, ports) {
         ds_clear(&list);
         put_declared(&list, port);
 
@@ -243,7 +243,8 @@ judge(const struct sset sets[N_RIGHTS], const char *asker, const char *nqn)
 /* Returns NULL if the VM of 'port' may name 'nqn', else a malloc()ed sentence.
  */
 char *
-host_nqns_check(const char *bridge, const char *port, const char *nqn)
+host_nqns_check(const struct hmap *ports, const char *bridge, const char *port,
+                const char *nqn)
 {
     char *clean = nqn_clean(nqn), *asker = xasprintf("%s/%s", bridge, port);
     const struct sset *known = shash_find_data(&owners, clean);
@@ -257,7 +258,7 @@ host_nqns_check(const char *bridge, const char *port, const char *nqn)
         }
     }
     if (clean[0]) {
-        add_own(clean, sets);
+        add_own(ports, clean, sets);
     }
 
     char *refusal = judge(sets, asker, clean);

@@ -27,15 +27,20 @@
 
 #include <stdbool.h>
 
+struct hmap;
 struct ovsdb_idl;
 struct port;
 struct smap;
 
 void host_nqns_read(const struct ovsdb_idl *);
 void host_nqns_clear(void);
-void host_nqns_add_features(const struct smap *old, struct smap *features);
 
-char *host_nqns_check(const char *bridge, const char *port, const char *nqn);
+/* 'ports' are this host's. */
+void host_nqns_add_features(const struct hmap *ports, const struct smap *old,
+                            struct smap *features);
+char *host_nqns_check(const struct hmap *ports, const char *bridge,
+                      const char *port, const char *nqn);
+
 bool host_nqns_is_new(const struct port *, const char *nqn);
 void host_nqns_add(struct port *, const char *nqn);
 

@@ -413,7 +413,8 @@ static void
 judge_nqn(struct gateway *g, struct gateway_config *config)
 {
     const char *nqn = g->process.status->nqn;
-    char *refusal = host_nqns_check(g->bridge, g->vm, nqn);
+    char *refusal = host_nqns_check(cluster_source->ports, g->bridge, g->vm,
+                                    nqn);
     struct port *vm = gateways_find_vm(g);
     bool is_new = !refusal && vm && host_nqns_is_new(vm, nqn);
 
