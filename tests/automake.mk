@@ -136,6 +136,9 @@ TESTSUITE_HELPERS = \
 	tests/system/lib/agent-cm.py \
 	tests/system/lib/agent-mounts.py \
 	tests/system/lib/agent-ud.py \
+	tests/system/lib/defaults-arrays.py \
+	tests/system/lib/defaults-commands.py \
+	tests/system/lib/defaults-identity.py \
 	tests/system/lib/defaults-text.py \
 	tests/system/lib/loop-faults.py \
 	tests/system/lib/loop-echo.py \

@@ -185,7 +185,8 @@ def outage(bed):
 @case('revoked', 'native-del ends the connection')
 def revoked(bed):
     with traffic(bed) as running:
-        output('pvrdma-ctl', 'native-del', 'dvs0', bed.array.port.ip)
+        output('pvrdma-ctl', '--end-traffic', 'native-del', 'dvs0',
+               bed.array.port.ip)
         wait_state(running.guest, 'connecting')
         output('pvrdma-ctl', 'native-add', 'dvs0', bed.array.port.ip)
         wait_state(running.guest, 'live')

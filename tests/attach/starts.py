@@ -113,7 +113,7 @@ def failure(bed):
             h1.refuses('virsh start vm', 'is not ready after 1 s',
                        'logged nothing')
 
-        h1.sh('pvrdma-ctl --wait port-del dvs0 vm')
+        h1.sh('pvrdma-ctl --end-traffic --wait port-del dvs0 vm')
         with hook_with(bed, scaled(2)):
             status, text = h1.attempt('virsh start vm')
         waited = re.search(r'is not ready after (\d+) s', text)
@@ -121,4 +121,4 @@ def failure(bed):
              and 'waiting for port vm' in text and 'vm-attach' in text, text)
         h1.sh(f'pvrdma-ctl --wait port-add dvs0 vm host=h1; {DETACH} vm')
         want(not h1.has_device('vm'), 'the device waits on')
-        h1.sh('pvrdma-ctl port-del dvs0 vm')
+        h1.sh('pvrdma-ctl --end-traffic port-del dvs0 vm')

@@ -35,7 +35,8 @@ def admitted(bed, *more):
         yield host, array
     finally:
         for address in array.address, *more:
-            host.run(on_host(f'pvrdma-ctl native-del dvs0 {address}'))
+            host.run(on_host(
+                f'pvrdma-ctl --end-traffic native-del dvs0 {address}'))
         if was_admitted:
             host.run(on_host(f'pvrdma-ctl native-add dvs0 {array.address}'))
     host.until('! grep -s "(ovs-pvrdma-nvme) [^Z]" /proc/[0-9]*/stat | grep .')

@@ -358,7 +358,8 @@ def kernel_and_port(bed, address):
 def test_cm_worse(bed):
     first, third = bed.machines[0], bed.machines[-1]
     server, client = hold(bed)
-    first.run(on_host('pvrdma-ctl native-del dvs0 ' + third.address))
+    first.run(on_host('pvrdma-ctl --end-traffic native-del dvs0 '
+                      + third.address))
     for end in client, server:
         want_last(end.text(), 'DISCONNECTED 0')
     first.run(on_host('pvrdma-ctl native-add dvs0 %s && pvrdma-ctl native-add '
@@ -392,7 +393,7 @@ def test_cm_worse(bed):
     server, client = hold(bed)
     server.kill()
     want_last(client.text(), 'DISCONNECTED 0')
-    first.run(on_host('pvrdma-ctl native-del dvs0 ' + NOBODY_IP))
+    first.run(on_host('pvrdma-ctl --end-traffic native-del dvs0 ' + NOBODY_IP))
     want_nothing_left(first)
 
 

@@ -58,7 +58,8 @@ def ports(bed):
         for host, port in places:
             host.run(on_host(f'ovs-vsctl del-port {port} -- remove '
                              'Open_vSwitch . external_ids pvrdma-vm-user'))
-        bed.machines[0].run(on_host('pvrdma-ctl port-del dvs0 client'))
+        bed.machines[0].run(on_host(
+            'pvrdma-ctl --end-traffic port-del dvs0 client'))
 
 
 def boot(vm):

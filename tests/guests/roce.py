@@ -37,7 +37,8 @@ def array_on_vlan(host, options):
     try:
         yield
     finally:
-        host.run(on_host(f"""set -e; pvrdma-ctl native-del dvs0 {ARRAY} 10
+        host.run(on_host(f"""set -e
+            pvrdma-ctl --end-traffic native-del dvs0 {ARRAY} 10
             ovs-vsctl del-port trunk0 -- del-port roce0
             rm {LISTENER}/subsystems/*; rmdir {LISTENER}
             rdma link delete rxefar; ip link delete trunk0"""))

@@ -225,7 +225,7 @@ def through_gateway(bed):
             raise Failure('\n'.join([str(failure),
                                      *bed.sandbox.history()[-5:]])) from None
         finally:
-            ctl('native-del', 'dvs0', array)
+            ctl('--end-traffic', 'native-del', 'dvs0', array)
 
 
 def with_native(program, remote, bed):

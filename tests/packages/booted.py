@@ -319,7 +319,7 @@ def vm_gateway():
     with open('/dev/ram0', 'rb') as disk:
         assert disk.read(len(written)) == written
     guest.end()
-    sh('pvrdma-ctl native-del dvs0 10.0.0.1')
+    sh('pvrdma-ctl --end-traffic native-del dvs0 10.0.0.1')
 
 
 def vm_roce():

@@ -515,8 +515,11 @@ do_connect(void)
     parse_gid(word_option("to", ""), gid);
     snprintf(data.subsystem, sizeof data.subsystem, "%s",
              word_option("nqn", ""));
-    snprintf(data.host, sizeof data.host, "%s",
-             word_option("host", "nqn.2026-01.org.example:guest"));
+    snprintf(data.host, sizeof data.host, "%s", word_option("host", ""));
+    if (!data.host[0]) {
+        snprintf(data.host, sizeof data.host, "nqn.2026-01.example:%d.%d.%d",
+                 kernel.gid[13], kernel.gid[14], kernel.gid[15]);
+    }
     timeout_ms = 1000 * (int64_t) number_option("timeout", 60);
     close_queues();
 

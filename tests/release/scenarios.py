@@ -250,7 +250,7 @@ def group_binds_released_agent():
            ' -- portgroup-add dvs0 g peers=nobody'
            ' -- port-add dvs0 defined portgroup=g host=h1 ip=10.9.9.1')
     assert 'allowed peers of defined' in trace(), trace()
-    define('portgroup-set dvs0 g peers=h2p2')
+    define('--end-traffic portgroup-set dvs0 g peers=h2p2')
     wait_for('the allowed pair', lambda: 'verdict: tcp' in trace())
     for peers_ in 'group/all', '10.9.0.0/16':
         define('--may-exist portgroup-add dvs0 all -- --may-exist port-add'
@@ -287,17 +287,17 @@ def defined_under_second():
     text = NEW.run('', 'pvrdma-ctl', 'export')
     assert reaches() and 'port b portgroup=g' in text
     for peers_ in 'g', '10.9.0.0/16':
-        define(NEW, 'portgroup-set s g peers=' + peers_)
+        define(NEW, '--end-traffic portgroup-set s g peers=' + peers_)
         assert not reaches()
 
     # The old agent's copy of the list does not become the host's own.
-    define(NEW, 'portgroup-set s g peers=nobody')
+    define(NEW, '--end-traffic portgroup-set s g peers=nobody')
     restart('h1', 'ovs-pvrdmad', NEW)
     define(NEW, 'sync')
-    define(NEW, 'portgroup-set s g peers=g')
+    define(NEW, '--end-traffic portgroup-set s g peers=g')
     assert reaches() and 'was removed' not in agent('h1', 'pvrdma/show')
     NEW.run('', 'pvrdma-cluster', 'convert')
-    define(OLD, 'portgroup-set s g peers=a,b')
+    define(OLD, '--end-traffic portgroup-set s g peers=a,b')
     assert stored.served_version() == NEW.schema()['version']
     assert reaches() and NEW.run('', 'pvrdma-ctl', 'export') == text
 

@@ -87,8 +87,7 @@ def mistake(site):
     """a mistake is undone by the exported file"""
     before = ctl('export')
     assert not (said := site.type('backup', 'export >')), said
-    site.type('cluster', 'protect-traffic=true ', 'h1',
-              edits=[('switch-set dvs0 protect-traffic=true ', '')])
+    site.type('cluster', 'portgroup-add dvs0 storage', 'h1')
     vsctl('wait-until Port vm1 tag=20')
     site.type('backup', '--dry-run apply')
     assert ctl('export') == before and 'vm1' not in vsctl('list-ports dvs0')
@@ -142,7 +141,7 @@ def by_rows(site):
     assert ctl('export') == before
     assert 'later' in vsctl('list-ports dvs0', host='h3')
     ctl(f'--wait=hosts port-add dvs0 later host={id_of("h3")}')
-    ctl('--wait=hosts port-del dvs0 later')
+    ctl('--end-traffic --wait=hosts port-del dvs0 later')
     assert 'dvs0' in site.type('cluster', '--db=ssl', 'h2')
 
 

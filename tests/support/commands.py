@@ -136,15 +136,6 @@ def stopped(*pids):
         yield
 
 
-def terminate_through(keeper, worker):
-    """Has the stopped main process of pvrdma-vm order its worker to end, which
-    stays stopped."""
-    os.kill(keeper, signal.SIGTERM)
-    os.kill(keeper, signal.SIGCONT)
-    wait_for('the order', lambda: f'ShdPnd:\t{1 << signal.SIGTERM - 1:016x}'
-             in Path(f'/proc/{worker}/status').read_text())
-
-
 def run_tests(functions, names, prefix='test_'):
     """Calls each of 'names', with 'prefix', in a module's 'functions'."""
     for name in names:

@@ -27,11 +27,23 @@ def refused(words, *texts, data=b''):
     assert ctl('export') == before, done
 
 
+def definitions(*switch):
+    """Returns the export as an operator would write it, without ids."""
+    return re.sub(r' external-ids:definition-id=\w+', '',
+                  ctl('export', *switch))
+
+
 def libexec(name):
     """Returns the path of an installed helper script, or of its source."""
     path = Path(os.environ['PVRDMA_BINDIR'], '../libexec/ovs-pvrdma', name)
     return path if path.exists() else Path(os.environ['PVRDMA_TESTDIR'],
                                            '../utilities', name)
+
+
+def without_id(argument):
+    """Returns an argument of QEMU as "--print qemu" has it."""
+    return re.sub(r'^(vmxnet3,|ivshmem-plain,|\{"driver":"[\w-]+",)'
+                  r'(id=|"id":")pvrdma[\w-]*"?,', r'\1', argument)
 
 
 def howto_blocks(page):

@@ -50,6 +50,12 @@ class Tenant(Vm):
         self.wait_for_io()
         self.run('stop')
 
+    def reboot_without_port(self):
+        """The device still answers the driver, if only to refuse it."""
+        self.send('reset')
+        answer = self.receive()
+        assert 'version=' in answer or 'Remote I/O error' in answer, answer
+
     def mover(self, host='h2'):
         """Returns a QEMU that can move this VM to a new device."""
         spare = Tenant(self.port, host, self.address, None)

@@ -58,7 +58,7 @@ def fabrics(bed, settle_ms):
             yield array.there
     finally:
         for address in PATHS:
-            ctl('--if-exists native-del dvs0 ' + address)
+            ctl('--end-traffic --if-exists native-del dvs0 ' + address)
         for host, name in UPLINKS:
             vsctl('--if-exists del-port ' + name, host=host)
         os.unlink(os.environ['PVRDMA_FABRIC'])

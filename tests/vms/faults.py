@@ -10,7 +10,7 @@ import network_faults
 import programs
 import storage
 from bed import end_daemon, expect_path, need_namespaces
-from commands import stopped, terminate_through
+from commands import stopped
 from machines import TIMEOUT_S, Failure, spawn, wait_for, workloads
 from machines.usage import find_worker
 from machines.workloads import NQN, NVMET
@@ -139,16 +139,17 @@ def master(bed):
     bed.stop('b')
 
 
-@case('term', 'SIGTERM to a device that has a message unread')
+@case('term', 'the VM reboots after a SIGTERM to its busy device')
 def term(bed):
     guest, = bed.guests('b')
     worker = find_worker(guest.device.pid)
     with stopped(guest.device.pid, worker):
         guest.channels['shell'].write('ibv_devinfo')
         time.sleep(2)                   # QEMU waits up to 5 s for the reply.
-        terminate_through(guest.device.pid, worker)
+        guest.device.terminate()
     guest.device.wait(TIMEOUT_S)
-    want('return' in guest.qmp('query-status'), 'QEMU does not answer')
+    guest.qmp('system_reset')
+    guest.wait_booted()
     bed.stop('b')
 
 

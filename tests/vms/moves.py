@@ -28,7 +28,7 @@ def traveller(bed, doorbells=None):
     finally:
         output('on', 'h1', 'ovs-vsctl', 'del-port', port.name)
         output('pvrdma-ctl', '--wait=hosts', 'port-unset', 'dvs0', port.name,
-               'host')
+               'host', '--end-traffic')
 
 
 def boot(bed, guest, *options):

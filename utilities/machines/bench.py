@@ -216,7 +216,8 @@ def run_array(site: Site, mode: str, tests: Sequence[str],
     finally:
         pair.target.stop()
         pair.client.stop()
-    output('pvrdma-ctl', 'native-del', 'dvs0', pair.target.port.ip)
+    output('pvrdma-ctl', '--end-traffic', 'native-del', 'dvs0',
+           pair.target.port.ip)
     TARGET_PORT.tool('ovs-vsctl', 'del-port', 'rival', '--', 'del-port',
                      'roce0')
 

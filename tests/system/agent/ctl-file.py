@@ -7,13 +7,14 @@ usage: ctl-file.py TEST
 import json
 import os
 import random
+import re
 import resource
 import subprocess
 import sys
 
 sys.dont_write_bytecode = True
 from commands import ctl, run_tests, try_ctl  # noqa: E402
-from ctl import howto_blocks, refused, warned  # noqa: E402
+from ctl import definitions, howto_blocks, refused, warned  # noqa: E402
 
 FULL = os.environ.get('PVRDMA_FULL') == 'yes'
 HEAD = 'pvrdma-definition 1\n'
@@ -30,6 +31,7 @@ NAMES = ('007', '1e3', 'true', 'No', 'null', '0x10', 'port', 'group', 'Vm',
          'vm', 'a#b', '@at', 'group:x', 'ü名', 'a\\b', '“q”', '-1')
 TEXTS = NAMES + ('a b', '#', 'it\'s "so"', '\x1b[2J', 'a\nb\r', '\\x41', '\t',
                  'k=v', '\u00a0', '\u202e')
+ID = r', \["definition-id", "\w+"\]|\["definition-id", "\w+"\](, )?'
 COLUMNS = {
     'Switch': 'name,options,hosts',
     'Port_Group': 'switch,name,vlan,allowed_peers,options',
@@ -45,7 +47,8 @@ def rows():
     lines = ctl('-f json --oneline ' + ' '.join(
         f'-- --columns={columns},external_ids list {table}'
         for table, columns in COLUMNS.items())).split('\n')[:-1]
-    return [sorted(map(json.dumps, json.loads(line)['data']))
+    return [sorted(re.sub(ID, '', json.dumps(row))
+                   for row in json.loads(line)['data'])
             for line in lines]
 
 
@@ -67,13 +70,15 @@ def random_switch(rng, switch):
         peers = rng.choice((['nobody'], ['everybody'], rng.sample(
             ['10.1.0.0/16', 'fd00::/8', '10.2.0.1', 'FD00::1',
              *('portgroup:' + name for name in groups),
-             *(switch + '/' + name for name in NAMES)], 4)))
+             *(switch + '/' + name for name in ('later', *ports)
+               if name in ('later', *NAMES))], 4)))
         return some('vlan=%d' % rng.randrange(3), 'peers=' + ','.join(peers),
                     'max-pinned=%dMiB' % rng.choice((5, 2048)), 'trust=HOST',
                     'path=' + rng.choice(('auto', 'tcp')),
                     'direct-group=' + rng.choice(NAMES))
 
     hosts, groups = rng.sample(NAMES, 3), rng.sample(NAMES, 3)
+    ports = rng.sample(TEXTS, 8)
     yield ['switch-add', switch, *some('path=hca', 'protect-traffic=true')]
     yield ['switch-add-host', switch, *hosts]
     yield from some(note('Switch', switch), note('Switch', switch, 'options'))
@@ -86,7 +91,7 @@ def random_switch(rng, switch):
     for group in groups:
         yield ['portgroup-add', switch, group, *shared()]
         yield from some(note('Port_Group', f'{switch}/{group}'))
-    for i, port in enumerate(rng.sample(TEXTS, 8), 1):
+    for i, port in enumerate(ports, 1):
         port = f'{switch}/{port}'
         yield ['port-add', port, *shared(), *some(
             'host=' + rng.choice(hosts), 'portgroup=' + rng.choice(groups),
@@ -122,10 +127,10 @@ def round_trips():
 
 def differences():
     commands, text = (block for _, block in howto_blocks('cluster.rst')
-                      if 'protect-traffic' in block)
+                      if 'storage vlan=20' in block)
     ctl('switch-add dvs0 -- switch-add-host dvs0 h1 h2 h3')     # As host-join.
     subprocess.run(['sh', '-ec', commands], check=True, capture_output=True)
-    assert ctl('export') == text
+    assert definitions() == text
 
     warned('apply -', data=FILE)
     kept = ctl('get Port a _uuid namespace')
@@ -135,9 +140,9 @@ def differences():
         'switch s path=tcp', '- portgroup g', '+ portgroup g', '- port b',
         '+ port c'], plan
     assert 'widens the access of port a of switch s' in plan[-1], plan
-    assert ctl('export s') == FILE
+    assert definitions('s') == FILE
     assert ctl('apply -', data=new).splitlines() == plan[:-1]
-    assert ctl('export s') == new and ctl('export dvs0') == text
+    assert definitions('s') == new and definitions('dvs0') == text
     assert ctl('get Port a _uuid namespace') == kept
 
     # Rows that hosts made are neither exported nor removed.
@@ -162,7 +167,7 @@ def as_saved():
                  .replace('group/g', '@g').replace('0.9 ', '0.9/24 ')):
         empty()
         warned('apply -', data=text)
-        assert ctl('export') == FILE and not ctl('apply -', data=text), text
+        assert definitions() == FILE and not ctl('apply -', data=text), text
 
 
 def mistakes():
@@ -215,7 +220,7 @@ def large():
         empty()
         warned('apply -', data=text)
         peaks.append(resource.getrusage(resource.RUSAGE_CHILDREN).ru_maxrss)
-        assert ctl('export') == text and not ctl('apply -', data=text)
+        assert definitions() == text and not ctl('apply -', data=text)
     assert peaks[1] < 4.4 * peaks[0], peaks
 
 

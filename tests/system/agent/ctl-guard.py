@@ -36,7 +36,8 @@ def references():
                   'destroy Port_Group other'):
         refused(words, 'does not exist')
     refused('set Port a name=x', 'the old name a')
-    warned('port-del s a', 'peer a of port c of switch s matches nothing')
+    refused('destroy Port a', 'take it off that list too')
+    warned('port-del s a')
     warned('port-set s c max-qp=5')
 
 
@@ -144,9 +145,10 @@ def traffic():
         ('uplink-del s h1 d', 'port n'), ('port-set s m vlan=5', 'port m'),
         ('set Port m allowed_gids=fd00::2', 'port m'),
         ('port-set s m peers=a', 'port m'))
+    ctl('switch-set s protect-traffic=no')
     for words, ports in ending:
         warned('--dry-run ' + words, f'ends the traffic of {ports} of')
-    ctl('switch-set s protect-traffic=yes')
+    ctl('remove Switch s options pvrdma-protect-traffic')
     for words, ports in ending:
         refused(words, f'traffic of {ports} of', '--end-traffic')
     for words in ('port-del s c', 'portgroup-set s g vlan=21 path=tcp',

@@ -11,7 +11,7 @@ import time
 
 sys.dont_write_bytecode = True
 from commands import ctl, on, run_tests, try_ctl  # noqa: E402
-from ctl import refused, warned  # noqa: E402
+from ctl import definitions, refused, warned  # noqa: E402
 
 GROUP = 'whole port group', 'group/db', 'port/db'
 PORT = 'peer db of', 'now stands for the port', 'group/db', 'port/db'
@@ -55,7 +55,7 @@ def bare_names():
         assert {name: peers(name) for name in expected} == expected
 
     check(before)
-    text = ctl('export')
+    text = definitions()
     assert 'web peers=db\n' in text and 'named peers=s/db\n' in text, text
     assert 'external-ids' not in text, text
 
@@ -65,12 +65,12 @@ def bare_names():
                         ('apply -', text + 'port db\n')):
         ctl('switch-del s')
         warned('apply -', *GROUP, data=text)
-        assert ctl('export') == text and not ctl('apply -', data=text)
+        assert definitions() == text and not ctl('apply -', data=text)
         warned(words, *PORT, data=data)
         check(after)
     assert 'bare-peers' not in ctl('list Port -- list Port_Group')
     ctl('port-del s db')
-    check(after)
+    check({name: its - {'db'} or {'nobody'} for name, its in after.items()})
 
     # A port that a host makes changes no list, until an operator defines it.
     ctl('switch-del s')
@@ -78,7 +78,7 @@ def bare_names():
     ctl('create Port switch=s name=db created_by=h1')
     warned('port-set s x max-qp=5')
     check(before)
-    assert 'web peers=group/db\n' in ctl('export')
+    assert 'web peers=group/db\n' in definitions()
     assert 'although a port has that name' in try_ctl(
         '--db=unix:%s/db.sock doctor' % os.environ['OVS_RUNDIR']).stdout
     warned('port-add s db', *PORT)
@@ -88,7 +88,8 @@ def bare_names():
     warned('port-set s web peers=port/db')
     for name in 'everybody', 'Nobody', '10.0.0.1', 'fd00::1', 'group/db', '':
         refused('port-set s web peers=port/' + name, 'port/' + name)
-    ctl('port-del s db -- port-set s web peers=port/db,group/db,x')
+    ctl('port-del s db')
+    ctl('port-set s web peers=port/db,group/db,x')
     ctl('remove Port web allowed_peers group/db')
     assert peers('web') == {'db', 'x'}
     ctl('remove Port web allowed_peers port/db')
@@ -108,8 +109,7 @@ def mistyped():
             ('h2', 'hh2', ['hh2 of switch s matches no agent, but h2 does']),
             ('host idle', 'host idel', ['matches no agent, but idle does']),
             ('host=h2', 'host=H2', ['port a: host H2 was not added']),
-            ('peers=b', 'peers=B', ['peer B of port a']),
-            ('port b', 'port B', ['peer b of port a'])):
+            ('peers=b', 'peers=B', ['peer B of port a'])):
         wrong = text.replace(old, new)
         plan = ctl('apply - --dry-run', data=wrong)
         assert all(each in plan for each in texts), plan
@@ -120,6 +120,7 @@ def mistyped():
             warned('apply -', texts[0], data=wrong)
         ctl('apply -', data=text)
         warned('apply -', data=text)
+    refused('apply -', 'the deleted b', data=text.replace('port b', 'port B'))
     warned('--dry-run set Switch s hosts=h1,idle', *stray)
     warned('--dry-run switch-add-host s H1', 'but h1 does')
     warned('--dry-run switch-del-host s h2 -- switch-add-host s later')
@@ -147,7 +148,7 @@ def old_rows():
             ('Port', 'b', {'name': '.b'}, 'cannot be the name'),
             ('Port_Group', 'g', {'name': 'g h'}, 'cannot name'),
             ('Switch', 's', {'hosts': 'h/1'}, 'cannot name'),
-            ('Port', 'b', {'allowed_peers': 'x y'}, "as 'port b peers=x,y'")):
+            ('Port', 'b', {'allowed_peers': 'x y'}, "as 'port b peers=x,y ")):
         write(table, name, row)
         done = try_ctl('export')
         assert not done.returncode and cause in done.stderr, done

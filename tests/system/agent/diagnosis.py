@@ -175,7 +175,7 @@ def test_silent_host():
 
 def test_down():
     reason = "the cluster has port h1p2 in VLAN 20"
-    ctl("set", "Port", "h1p2", "vlan=20")
+    ctl("--end-traffic", "set", "Port", "h1p2", "vlan=20")
     for listing in (["show"], ["qps"], ["channels"], ["ids"],
                     ["top", "--interval=100"], ["trace", "h1p1", "h1p2"],
                     ["top", "--interval=100", "--format=json"]):

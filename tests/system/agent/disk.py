@@ -111,7 +111,7 @@ def test_full():
     take_over_disk()
     DISK.write_text('full')
     add_port('added')
-    ctl('--wait=hosts set Port h1p3 allowed_peers=h2p1')
+    ctl('--end-traffic --wait=hosts set Port h1p3 allowed_peers=h2p1')
     for end in None, kill:
         if end:
             restart(*AGENT, end)

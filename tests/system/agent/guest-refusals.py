@@ -120,7 +120,7 @@ def test_hello():
         assert is_violation('roce-tap', dict(fds=PIPE), flags)
     for name in 'traffic', 'lease', 'cm-lookup':
         assert is_violation(name, {}, pm.READER) == (name != 'traffic')
-    for values in dict(magic=1), dict(low=4, high=4), dict(low=0, high=0):
+    for values in dict(magic=1), dict(low=5, high=5), dict(low=0, high=0):
         stranger = port_client.Endpoint('p1', hello=False)
         stranger.send(pm.message('hello', **values),
                       [os.pidfd_open(os.getpid())])

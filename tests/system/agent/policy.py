@@ -99,8 +99,8 @@ def test_outlives():
         shown("the cluster has port h1p3 in VLAN 20")
         verdict("pinned", "h1p2", "h1p2")
 
-    ctl("--wait=hosts", "set", "Port", "h1p1", "allowed_peers=h2p1",
-        "--", "set", "Port", "h1p3", "vlan=20",
+    ctl("--end-traffic", "--wait=hosts", "set", "Port", "h1p1",
+        "allowed_peers=h2p1", "--", "set", "Port", "h1p3", "vlan=20",
         "--", "set", "Switch", "dvs0", "options:pvrdma-path=TCP")
     target = ctl("--bare", "--columns=target", "list", "Connection").strip()
     stop_database()
@@ -125,7 +125,7 @@ def test_outlives():
     in_force()
 
     # The new database's word replaces the old one's, setting by setting.
-    ctl("set", "Port", "h1p1", "allowed_peers=h1p2")
+    ctl("--end-traffic", "set", "Port", "h1p1", "allowed_peers=h1p2")
     shown("lacks 2 of")
     verdict("pinned")
     on("h1", "ovs-appctl", "pvrdma/forget-policy")
@@ -329,7 +329,7 @@ def test_last_good():
 
 
 def test_widening():
-    restrict = "--wait=hosts set Port h1p1 allowed_peers=h1p3"
+    restrict = "--end-traffic --wait=hosts set Port h1p1 allowed_peers=h1p3"
     assert central(restrict) == (0, "")
     for command, words in (
             ("remove Port h1p1 allowed_peers h1p3", "allowed_peers=nobody"),

@@ -41,7 +41,8 @@ class GatewayGuest(migration.Traveller):
             appctl('pvrdma/metrics'), re.M)[1])
 
     def configure(self, settings):
-        ctl(f'--wait=hosts port-set dvs0 {self.port} {settings}')
+        ctl(f'--wait=hosts --end-traffic port-set dvs0 {self.port} '
+            + settings)
 
     def wait_failure(self, text):
         wait_for(text, lambda: text in self.gateways()[0].get('failure', ''))

@@ -18,7 +18,7 @@ from pathlib import Path
 
 sys.dont_write_bytecode = True
 from commands import ctl, on, run_tests, vsctl, wait_for  # noqa: E402
-from ctl import refused, warned  # noqa: E402
+from ctl import definitions, refused, warned  # noqa: E402
 from far import kill, restart, rundir  # noqa: E402
 from port_client import ATTRS, HELLO, Endpoint, Place, packet  # noqa: E402
 
@@ -139,7 +139,7 @@ class Guest:
 
 
 def line_of(port):
-    return re.search(f'port {port} (.*)', ctl('export'))[1]
+    return re.search(f'port {port} (.*)', definitions())[1]
 
 
 def interface(port):
@@ -166,16 +166,16 @@ def test_settings():
     refused('port-set dvs0 member ip=fd00::2', 'needs an IPv4 address')
     refused('portgroup-set dvs0 g dhcp=maybe', 'options:dhcp must')
 
-    before = ctl('export')
+    before = definitions()
     ctl('--wait=hosts port-unset dvs0 own dhcp'
         ' -- port-set dvs0 member dhcp=off')
     assert line_of('own') == 'host=h1 ip=fd00::3,10.8.0.3'
     assert 'dhcp' not in interface('own')
     assert 'dhcp="false"' in interface('member')
-    ctl('--wait=hosts port-del dvs0 own -- port-del dvs0 member'
+    ctl('--end-traffic --wait=hosts port-del dvs0 own -- port-del dvs0 member'
         ' -- portgroup-del dvs0 g')
     ctl('apply -', data=before)
-    assert ctl('export') == before
+    assert definitions() == before
 
     warned('create Host name=h9 -- switch-add-host dvs0 h9'
            ' -- port-set dvs0 plain dhcp=true ip=10.8.0.1/24',
@@ -233,8 +233,8 @@ def check_udhcpc(vm, guest):
     with guest.client('busybox', 'udhcpc', '-f', '-i', 'eth0', '-T', '1', '-t',
                       '0', '-O', 'mtu', '-s', script) as udhcpc:
         wait_for('the hint', lambda: 'lacks dhcp=true' in vm.log())
-        ctl(f'--wait=hosts port-set dvs0 {vm.port} ip={vm.address}/24 '
-            'dhcp=true')
+        ctl(f'--end-traffic --wait=hosts port-set dvs0 {vm.port} '
+            f'ip={vm.address}/24 dhcp=true')
         wait_for('the lease',
                  lambda: 'bound ' + lease in Path('events').read_text())
 
@@ -265,7 +265,7 @@ def check_networkd(vm, guest):
         routes = guest.run('ip -4 route').splitlines()
         assert [route.split()[0] for route in routes] == ['10.9.0.0/24']
 
-        ctl(f'port-set dvs0 {vm.port} ip=10.9.0.78/24')
+        ctl(f'--end-traffic port-set dvs0 {vm.port} ip=10.9.0.78/24')
         wait_for('the change', lambda: guest.addresses() == ['10.9.0.78/24'])
         assert guest.was_answered(TYPE_NAK)
 

@@ -12,6 +12,7 @@ from pathlib import Path
 from xml.etree import ElementTree
 
 from commands import run_tests, scaled
+from ctl import without_id
 
 URI = 'http://libvirt.org/schemas/domain/qemu/1.0'
 SAMPLE = Path(__file__).with_suffix('.xml').read_text(encoding='utf-8')
@@ -67,7 +68,7 @@ def arguments(text):
 
 def wanted(*words, port='p1'):
     """Returns the arguments of the device, without those for RAM."""
-    return shlex.split(printed('--print', 'qemu', *words, port=port))[-10:]
+    return arguments(printed('--print', 'libvirt', *words, port=port))[-10:]
 
 
 def canonical(text, *without):
@@ -112,7 +113,7 @@ def adds():
 
     # The carrier replaces the blocker, and moves with the device.
     text = add(add(add(SAMPLE), '--migratable'), '--slot=0x12')
-    assert arguments(text) == shlex.split(printed(
+    assert [*map(without_id, arguments(text))] == shlex.split(printed(
         '--print=qemu', '--migratable', '--slot=0x12'))
     assert 'ivshmem' not in text
     assert json.loads(arguments(text)[9])['num-request-queues'] == 3
@@ -213,7 +214,7 @@ def slots():
     ids = re.findall(r'\bid\W+([\w-]+)', ' '.join(first + second))
     assert len(set(ids)) == len(ids) == 10, ids
     assert shlex.split(printed('--print=qemu', '--slot=17', port='p2')) \
-        == second
+        == [*map(without_id, second)]
     assert 'size=2048M,share=on' in printed('--print=qemu', '--slot=17',
                                             '--memory=2G')
     assert arguments(printed('--print=libvirt', '--slot=17', port='p2')) \

@@ -86,12 +86,12 @@ def test_routes():
         ctl(f'--wait=hosts native-add dvs0 {routed} {VLANS[1]} protocol=nvme')
         assert 'uplink fake1' not in guest.trace(routed)
         ctl(f'--wait=hosts --may-exist native-add dvs0 {routed} {VLANS[0]} '
-            f'wire-vlan={VLANS[1]}')
+            f'wire-vlan={VLANS[1]} --end-traffic')
         guest.want_source(routed, 'fake1', f'{NETS[1]}.1')
         guest.expect(live=4)
         guest.end_io()
     for vlan in VLANS:
-        ctl(f'native-del dvs0 {routed} {vlan}')
+        ctl(f'--end-traffic native-del dvs0 {routed} {vlan}')
 
 
 def test_apart():

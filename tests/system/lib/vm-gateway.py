@@ -81,7 +81,8 @@ def test_settings():
     for one in text, with_vlan:
         ctl('apply -', data=one)
         assert ctl('export') == one
-    ctl('native-del dvs0 192.0.2.60 -- native-del dvs0 192.0.2.60 7')
+    ctl('--end-traffic native-del dvs0 192.0.2.60 '
+        '-- native-del dvs0 192.0.2.60 7')
 
 
 def test_other_ways():
@@ -178,10 +179,10 @@ def test_policy():
             guest.start_io()
             wait_for('the rows', lambda: guest.port in ctl('list Live_Path')
                      and guest.port + '-nvme' in ctl('list Host_Private'))
-            warned('--wait=hosts ' + change, guest.port)
+            warned('--wait=hosts --end-traffic ' + change, guest.port)
             guest.want_cut()
             guest.run(CONNECT, error='rejected')
-            ctl('--wait=hosts ' + back)
+            ctl('--wait=hosts --end-traffic ' + back)
             wait_for('the way', lambda: 'verdict: gateway' in guest.trace())
             guest.reconnect()
 

@@ -37,7 +37,7 @@ def booted(size, *options):
         f'mac={sg.MAC} {" ".join(options)}')
     ctl('--wait=hosts sync')
     with contextlib.ExitStack() as stack:
-        stack.callback(ctl, '--wait=hosts port-del dvs0 vm')
+        stack.callback(ctl, '--end-traffic --wait=hosts port-del dvs0 vm')
         here, there = (
             stack.enter_context(Vm(shutil.which('pvrdma-vm'), 'vm', sg.ADDRESS,
                                    None, host=host)) for host in ('h1', 'h2'))

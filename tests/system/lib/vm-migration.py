@@ -19,7 +19,7 @@ from pathlib import Path
 sys.dont_write_bytecode = True
 import id_tables  # noqa: E402
 from commands import appctl, ctl, on, run_tests, wait_for  # noqa: E402
-from ctl import refused, warned  # noqa: E402
+from ctl import definitions, refused, warned  # noqa: E402
 from far import kill, restart  # noqa: E402
 from played_qemu import RESET_DEVICE, Carrier, Mover    # noqa: E402
 from played_vm import IO, Vm, exact     # noqa: E402
@@ -399,10 +399,16 @@ def test_destinations():
         for option in ('max-qp=8', 'max-cq=8', 'max-mr=8', 'hw-version=14',
                        'doorbells=trapped', 'ip=10.9.0.99'):
             key = option.split('=')[0]
-            add_by_hand('h2', guest.port, option)
-            check_refused(guest, 'options:' + key)
+            with guest.qemu.paused():   # Else the source would refuse.
+                image = guest.qemu.source.save()
+                add_by_hand('h2', guest.port, option)
+                with guest.qemu.second_qemu() as destination, \
+                        logs(guest.spare, 'options:' + key):
+                    assert image and not destination.load(image)
+            guest.wait_for_io()
             on('h2', 'ovs-vsctl', 'remove', 'Interface', guest.port,
                'options', key)
+            ctl('--wait=hosts sync')
         add_by_hand('h2', guest.port, 'ip=' + guest.address)
         for hosts in 'h1,h3', 'h1':
             ctl(f'--wait=hosts port-set dvs0 {guest.port} host={hosts}')
@@ -464,7 +470,7 @@ def test_outages():
 def test_in_place():
     """A port with one host, whose device is idle between two QEMUs."""
     with traffic() as (guest, target):
-        ctl(f'--wait=hosts port-set dvs0 {guest.port} host=h1')
+        ctl(f'--end-traffic --wait=hosts port-set dvs0 {guest.port} host=h1')
         qemu = guest.qemu
         with qemu.paused():
             image = qemu.source.save()
@@ -569,10 +575,10 @@ def test_lists():
         assert [host for host in HOSTS if state(host, 'a')] == hosts.split()
         assert hosts_with('a') == ['h2']
         assert ctl('get Port a requested_host') == 'h2\n'
-        text = ctl('export')
+        text = definitions()
         assert f'port a host={exported}\n' in text.replace('"', ''), text
         ctl('apply -', data=text)
-        assert ctl('export') == text
+        assert definitions() == text
     ctl('--wait=hosts port-set dvs0 a host=h2,h1')
     assert 'a stands by' in on('h1', 'pvrdma-ctl', 'doctor')
     assert re.search(r'_port_standby{.*"a".*} 1',

@@ -29,7 +29,7 @@ import subprocess
 import sys
 import xml.etree.ElementTree
 
-from commands import scaled, stopped, terminate_through
+from commands import process_state, scaled, stopped, wait_for
 
 HEADER = struct.Struct('<HHIII')
 VFIO_USER_VERSION = 1
@@ -150,22 +150,19 @@ def vlan(path, vlan_id):
             client.receive()
 
 
-def stop(path, keeper, worker):
+def stop(path, keeper, worker, *others):
+    """QEMU aborts at the end of its connection."""
     client = Client(path)
+    client.ask_version()
+    client.receive()
     with stopped(int(keeper), int(worker)):
         client.ask_version()
-        terminate_through(int(keeper), int(worker))
-    client.print_version()
-    assert not client.stream.read()     # QEMU aborts at ECONNRESET.
-
-
-def stop_all(path, *pids):
-    client = Client(path)
-    with stopped(*map(int, pids)):
-        client.ask_version()
-        for pid in pids:
+        for pid in keeper, *others:
             os.kill(int(pid), signal.SIGTERM)
-    assert not client.stream.read()
+    client.receive()
+    wait_for('the end', lambda: process_state(int(keeper)) == 'Z')
+    client.ask_version()
+    client.receive()
 
 
 def notify(path):
@@ -183,5 +180,5 @@ def libvirt():
 
 if __name__ == '__main__':
     {'version': version, 'ram': ram, 'second': second, 'intrude': intrude,
-     'vlan': vlan, 'stop': stop, 'stop_all': stop_all, 'notify': notify,
+     'vlan': vlan, 'stop': stop, 'notify': notify,
      'libvirt': libvirt}[sys.argv[1]](*sys.argv[2:])

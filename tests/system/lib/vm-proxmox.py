@@ -10,6 +10,7 @@ from pathlib import Path
 
 import proxmox_args
 from commands import scaled
+from ctl import without_id
 
 BASE = '#numa: 1\nmemory: 2048\nnet0: virtio=BC:24:11:00:00:01\nostype: l26\n'
 PRINT = ('--print', 'proxmox', '--domain', '-')
@@ -60,7 +61,8 @@ def check_arguments():
         words = (*words, '--slot', '16')
         first = Printed(BASE, *words, notes=notes)
         wanted = run('--print', 'qemu', '--memory', '2G', *words)[1]
-        assert proxmox_args.split(first.args) == shlex.split(wanted)
+        assert [*map(without_id, proxmox_args.split(first.args))] \
+            == shlex.split(wanted)
         again = Printed(BASE + first.settings, *words[:2], notes=notes)
         assert again.text == first.text
 

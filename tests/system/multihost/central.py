@@ -81,7 +81,7 @@ def test_defined():
         in ctl("show")
     assert verdict("h1", "vm1", "10.0.20.2") == "tcp"
 
-    change("portgroup-set dvs0 storage peers=vm1,vm2 path=tcp"
+    change("--end-traffic portgroup-set dvs0 storage peers=vm1,vm2 path=tcp"
            " -- port-add dvs0 vm3 portgroup=storage host=h1 max-pinned=1G")
     assert vsctl("get Interface vm3 options:max-pinned") == '"1G"'
     assert verdict("h1", "vm1", "vm3") == "none"
@@ -92,7 +92,7 @@ def test_defined():
 
     # A host that was not added compares nothing, whatever others define.
     before = comparisons("h3")
-    change("port-del dvs0/vm3")
+    change("--end-traffic port-del dvs0/vm3")
     assert ports("h1") == ["mlx5_0", "vm1"] and "vm3" not in names("Port")
     assert comparisons("h3") == before
 
@@ -136,13 +136,13 @@ def test_entrusted():
 
 def test_removed():
     """Also what was deleted while the agent was away."""
-    change("uplink-del dvs0 h1 mlx5_0")
+    change("--end-traffic uplink-del dvs0 h1 mlx5_0")
     assert ports("h1") == ["vm1"]
     restart("h2", "ovs-pvrdmad", lambda *daemon: (
-        stop(*daemon), ctl("switch-del-host dvs0 h2")))
+        stop(*daemon), ctl("--end-traffic switch-del-host dvs0 h2")))
     change("sync")
     assert not vsctl("list-br", host="h2")
-    change("switch-del dvs0")
+    change("--end-traffic switch-del dvs0")
     assert vsctl("list-br") == "other"
     assert not names("Switch") and not names("Port")
 
@@ -175,7 +175,7 @@ def test_running():
     near = peer("vm1", "h1"), peer("vm3", "h1")
     with exact(far, near):
         for vlan in "30", "0", "40":
-            change("portgroup-set dvs0 storage vlan=" + vlan)
+            change("--end-traffic portgroup-set dvs0 storage vlan=" + vlan)
             tag = vsctl("get Port vm2 tag", host="h2")
             assert tag == ("[]" if vlan == "0" else vlan), tag
         assert ": down" not in log_of("h1") + log_of("h2")
@@ -188,7 +188,7 @@ def test_running():
     talk(a, qa, b, qb, n=10)
     Stream(a, qa, b, qb, seconds=40)
     restart("h1", "ovs-pvrdmad", lambda *daemon: (
-        stop(*daemon), ctl("port-set dvs0 vm3 vlan=41")))
+        stop(*daemon), ctl("--end-traffic port-set dvs0 vm3 vlan=41")))
     assert a.answer()["status"] != SUCCESS
     change("sync")
     assert verdict("h1", "vm1", "vm3") == "none"
@@ -202,7 +202,8 @@ def test_running():
                 " -- get Port vm2 namespace")
     before = ctl(identity)
     change("sync")
-    assert "vm2 of switch dvs0: moved" in change("port-set dvs0 vm2 host=h3")
+    assert "vm2 of switch dvs0: moved" in change(
+        "--end-traffic port-set dvs0 vm2 host=h3")
     got = b.answer()
     assert got["status"] == FLUSHED and not got["bad"], got
     assert a.answer()["status"] != SUCCESS
@@ -278,7 +279,7 @@ def test_lost():
     # What is defined again is adopted, and then follows this database.
     change("port-add dvs0 vm1 host=h1 vlan=20 peers=vm1,vm2")
     assert rows() == before
-    change("port-del dvs0 vm1 -- port-add dvs0 vm3 host=h2")
+    change("--end-traffic port-del dvs0 vm1 -- port-add dvs0 vm3 host=h2")
     assert not ports("h1") and ports("h2") == ["vm2", "vm3"]
 
 
@@ -342,7 +343,8 @@ def test_collected():
           host="h2")
     wait_for("the rows", lambda: {"gone", "moved"} <= set(names("Port")))
     vsctl(add % ("dvs0", "moved", "moved"))
-    change("port-set dvs0 kept vlan=0 -- port-set dvs0 h2p1 vlan=0")
+    change("--end-traffic port-set dvs0 kept vlan=0"
+           " -- port-set dvs0 h2p1 vlan=0")
     before = set(names("Port"))
     vsctl("del-br b -- del-port kept -- del-port moved", host="h2")
     wait_for("the collection", lambda: "b" not in names("Switch"))

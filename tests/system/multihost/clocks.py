@@ -133,7 +133,7 @@ def check_dying():
 def test_clocks():
     stop('h2', 'ovs-pvrdmad')
     start_agent('h2', -200)
-    ctl('--wait=hosts switch-set dvs0 protect-traffic=true -- switch-add-host '
+    ctl('--wait=hosts switch-add-host '
         'dvs0 h2 -- port-add dvs0 h2p9 host=h2')
     user = peer('h2p9')
     ctl('wait-until Host_Private h2 ports_in_use=h2p9')

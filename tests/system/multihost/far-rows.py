@@ -61,7 +61,7 @@ def test_port_vlan():
     stream = Stream(a, qa, b, qb, seconds=30)
     wait_for_traffic(a)
     started = time.monotonic()
-    ctl("set", "Port", "h2p1", "vlan=20")
+    ctl("--end-traffic", "set", "Port", "h2p1", "vlan=20")
     sent = stream.a.answer(60)          # It is cut off, at both ends.
     assert sent["status"] in (RETRY_EXC, FLUSHED), sent
     assert time.monotonic() - started < 2 * WITHIN_S
@@ -81,10 +81,10 @@ def test_port_vlan():
     a, b, qa, qb = pair()
     talk(a, qa, b, qb)
     # Untagged again, by the cluster.
-    ctl("set", "Port", "h2p1", "vlan=0")
+    ctl("--end-traffic", "set", "Port", "h2p1", "vlan=0")
     reason_is("h2p1", "but here its tag is 20: change that (ovs-vsctl clear "
               "Port h2p1 tag)")
-    ctl("clear", "Port", "h2p1", "vlan")
+    ctl("--end-traffic", "clear", "Port", "h2p1", "vlan")
     is_up("h2p1")
 
 
@@ -92,7 +92,8 @@ def test_port_gids():
     """A port with a GID that its row does not allow does not get it."""
     own = on("h2", "ovs-vsctl", "get", "Interface", "h2p1",
              "status:gids").strip().strip('"')
-    ctl("set", "Port", "h2p1", 'allowed_gids="%s","10.0.0.7"' % own)
+    ctl("--end-traffic", "set", "Port", "h2p1",
+        'allowed_gids="%s","10.0.0.7"' % own)
     on("h2", "ovs-vsctl", "set", "Interface", "h2p1", "options:ip=10.0.0.7")
     wait_for("the address", lambda: "10.0.0.7" in status("h2p1"))
     a, b, qa, qb = pair()
@@ -103,14 +104,16 @@ def test_port_gids():
     dies(stream)
     reason_is("h2p1", "but here it has ::ffff:10.0.0.8: change that")
     assert "no path" in verdict("h1p1", "10.0.0.8")
-    ctl("add", "Port", "h2p1", "allowed_gids", '"::ffff:10.0.0.8"')
+    ctl("--end-traffic", "add", "Port", "h2p1", "allowed_gids",
+        '"::ffff:10.0.0.8"')
     is_up("h2p1")
     wait_for("a path", lambda: "verdict: tcp" in verdict("h1p1", "10.0.0.8"))
     # Another host that has what is wanted gets the port instead.
     on("h1", "ovs-vsctl", "add-port", "dvs0", "h2p1", "--", "set",
        "Interface", "h2p1", "type=pvrdma", "options:ip=10.0.0.7")
     reason_is("h2p1", "host h2 holds port h2p1", "h1")
-    ctl("remove", "Port", "h2p1", "allowed_gids", '"::ffff:10.0.0.8"')
+    ctl("--end-traffic", "remove", "Port", "h2p1", "allowed_gids",
+        '"::ffff:10.0.0.8"')
     is_up("h2p1", "h1")
     reason_is("h2p1", "but here it has ::ffff:10.0.0.8")
 
@@ -126,7 +129,7 @@ def test_pairs():
     # The host's own list does not widen the cluster's, seen from either end...
     policy("other_config:pvrdma-allowed-peers=\"h1p2,h2p1\"")
     says("each is an allowed peer")
-    ctl("set", "Port", "h1p1", "allowed_peers=h1p2,h2p2")
+    ctl("--end-traffic", "set", "Port", "h1p1", "allowed_peers=h1p2,h2p2")
     for ends in ("h1p1", "h2p1"), ("h2p1", "h1p1"):
         says("the cluster's allowed peers of h1p1 do not include h2p1", *ends)
     says("verdict: memcpy", "h1p1", "h1p2")
@@ -137,11 +140,11 @@ def test_pairs():
     says("verdict: tcp")
 
     policy("other_config:pvrdma-path=memcpy")
-    ctl("set", "Switch", "dvs0", "options:pvrdma-path=tcp")
+    ctl("--end-traffic", "set", "Switch", "dvs0", "options:pvrdma-path=tcp")
     for ends in ("h1p1", "h1p2"), ("h1p1", "h2p1"), ("h2p1", "h1p1"):
         says("pinned by pvrdma-path of Switch dvs0", *ends)
         says("verdict: tcp (pinned)", *ends)
-    ctl("set", "Switch", "dvs0", "options:pvrdma-path=hca")
+    ctl("--end-traffic", "set", "Switch", "dvs0", "options:pvrdma-path=hca")
     says("pvrdma-path=hca of Switch dvs0 cannot be")
     ctl("clear", "Switch", "dvs0", "options")
     says("verdict: memcpy (pinned)", "h1p1", "h1p2")
@@ -174,7 +177,7 @@ def test_hosts_do_not_decide():
     is_up("h1p1")
     talk(a, qa, b, qb)
     # An operator does, and the row is his.
-    ctl("set", "Port", "h1p1", "vlan=8")
+    ctl("--end-traffic", "set", "Port", "h1p1", "vlan=8")
     assert not ctl("--bare", "--columns=created_by", "find", "Port",
                    "name=h1p1").strip()
     reason_is("h1p1", "the cluster has port h1p1 in VLAN 8")
@@ -224,12 +227,8 @@ def test_gid_on_two_vlans():
         b.kill()
 
 
-def test_gid_goes_over():
-    """A port that is down keeps its address from no other, wherever that is,
-    and does not get it back while the other lives."""
-    def set_state(state):
-        on("h1", "ovs-ofctl", "mod-port", "dvs0", "h1p2", state)
-
+def test_gid_stays():
+    """A port that is down keeps its address, until it is deleted."""
     def set_address(port):
         on(port[:2], "ovs-vsctl", "set", "Interface", port,
            "options:ip=10.9.9.8")
@@ -237,25 +236,19 @@ def test_gid_goes_over():
     set_address("h1p2")
     wait_for("the address", lambda: "verdict: tcp" in verdict(
         "h2p1", "10.9.9.8"))
+    on("h1", "ovs-ofctl", "mod-port", "dvs0", "h1p2", "down")
+    reason_is("h1p2", "administratively down")
     set_address("h2p2")
     reason_is("h2p2", "port h1p2 of host h1 has gid ::ffff:10.9.9.8")
-    set_state("down")
+    on("h1", "ovs-ofctl", "mod-port", "dvs0", "h1p2", "up")
+    is_up("h1p2")
+    on("h1", "ovs-vsctl", "del-port", "h1p2")
     is_up("h2p2")
     wait_for("the way there", lambda: "verdict: tcp" in verdict(
         "h1p1", "10.9.9.8"))
     a, b = peer("h1p1"), peer("h2p2")
     qa, qb = connect(a, b)
-    set_state("up")
-    reason_is("h1p2", "port h2p2 of host h2 has gid ::ffff:10.9.9.8")
     talk(a, qa, b, qb)
-    # Nor from another one of its host.
-    on("h2", "ovs-vsctl", "del-port", "h2p2")
-    is_up("h1p2")
-    set_state("down")
-    set_address("h1p1")
-    is_up("h1p1")
-    wait_for("the way back", lambda: "verdict: tcp" in verdict(
-        "h2p1", "10.9.9.8"))
 
 
 def host_row(column):

@@ -125,7 +125,7 @@ def test_admission() -> None:
     vsctl("set", "Interface", "p1",
           "other_config:pvrdma-allowed-peers=everybody")
 
-    ctl("native-del", "dvs0", ARRAY)
+    ctl("--end-traffic", "native-del", "dvs0", ARRAY)
     ctl("native-add", "dvs0", ARRAY, "7")
     traces("is a native endpoint on VLAN 7, p1 is on VLAN 0")
     vm.close()

@@ -37,7 +37,7 @@ ARRAY = gid("10.9.0.50")        # The native endpoint that there is.
 
 def delete_array():
     """Takes ARRAY off the list, which warns of the traffic that it ends."""
-    ctl("native-del dvs0 10.9.0.50")
+    ctl("--end-traffic native-del dvs0 10.9.0.50")
 
 
 class Native(Endpoint):

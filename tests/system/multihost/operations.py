@@ -63,7 +63,7 @@ def test_in_use():
             .replace('=20', '=30') + 'port vm3 host=h1\n')
         assert ports('h1') == ['vm1', 'vm3']
         ctl('--wait=hosts apply -', data=text)
-        assert not change('switch-del dvs0 -- ' + DEFINITION % 'h1 h2')
+        refused('switch-del dvs0 -- ' + DEFINITION % 'h1 h2', '--end-traffic')
 
         assert 'h22 was not added' in change('port-set dvs0 vm2 host=h22', 1)
         restart('h2', 'ovs-pvrdmad')
@@ -81,7 +81,7 @@ def test_in_use():
 
 def test_peers():
     def check(words, allowed):
-        change(words)
+        change('--end-traffic ' + words)
         for host, ends in ('h1', 'vm1 10.0.20.2'), ('h2', 'vm2 10.0.20.1'):
             trace = agent(host, 'pvrdma/trace ' + ends)
             assert ('each is an allowed peer' if allowed
@@ -171,10 +171,11 @@ def test_removal():
     agent's back."""
     def unseen(*daemon):
         stop(*daemon)
-        ctl('port-del dvs0 vm1')
+        ctl('--end-traffic port-del dvs0 vm1')
         vsctl('del-port vm1', host='h2')
 
-    for host, event in (('h1', lambda: change('port-set dvs0 vm1 host=h2')),
+    for host, event in (('h1', lambda: change('--end-traffic port-set dvs0 '
+                                              'vm1 host=h2')),
                         ('h2', lambda: restart('h2', 'ovs-pvrdmad', unseen))):
         said = Path('rping.' + host)
         with said.open('w') as log, subprocess.Popen(

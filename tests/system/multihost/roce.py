@@ -174,7 +174,7 @@ def test_central():
                 f'native-del dvs0 {ARRAY}':
             wait_for('the warning', lambda: 'out of reach'
                      in try_ctl('--dry-run ' + words).stderr)
-        ctl('uplink-del dvs0 h1 dvs0-roce')
+        ctl('--end-traffic uplink-del dvs0 h1 dvs0-roce')
         wait_for('the end of the tap', has_no_tap)
         ctl('apply switch')
         has_channel()
@@ -327,7 +327,7 @@ def test_succession():
 
         vm.connect(target)
         vm.run(f'start n=0 {IO}')
-        ctl(f'native-del dvs0 {ARRAY}')
+        ctl(f'--end-traffic native-del dvs0 {ARRAY}')
         vm.run('wait', fails=True)
     wait_for('the end of the tap', has_no_tap)
 

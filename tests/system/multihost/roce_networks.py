@@ -109,7 +109,7 @@ def test_ipv6():
         nic.until(icmp6(NEWER, peer, 'ff02::1', nd(136, 0x20, peer, NEWER)))
 
         for address in ARRAY, ROUTED, STRANGER:
-            ctl(f'--if-exists native-del dvs0 {address}')
+            ctl(f'--end-traffic --if-exists native-del dvs0 {address}')
         wait_for('the list', lambda: state().get('first_peer') == peer)
         on('h1', 'ovs-ofctl', 'add-flow', 'dvs0', 'udp6,actions=drop')
         assert 'drop the RoCE packets' in doctor()
