@@ -75,8 +75,8 @@
     table="Port_Binding" column="claimed_at"/>, and among equals the host
     whose name sorts first.  The others say in <ref table="Port_Binding"
     column="reason"/> to whom they lost.  A GID belongs to the port whose
-    holder was the first to have it, in the same way, except that a port which
-    is down for a reason of its own lets others have it.  That is why indexes of
+    holder was the first to have it, in the same way, also while that port is
+    down.  That is why indexes of
     physical tables include the host: a dead host's rows, which nobody else
     may delete, must not keep others from taking over.  And that is why no
     host, whatever time it writes, gets a port or a GID that another one has
@@ -94,7 +94,12 @@
     Such bindings have four more options: <code>in-use</code>,
     <code>wanted</code> (a VM runs there without the port), <code>moving</code>
     (peers are to wait) and <code>image</code> (the number of the VM's last
-    saved state).
+    saved state).  A VM may move only between bindings with the same
+    restrictions, which these options complete: <code>own-peers</code> (the
+    list is the host's, and not the definition's), <code>disabled</code>
+    (administratively down), <code>faulty</code> (down for a reason of its own)
+    and <code>device</code> (the protocol, doorbells, limits and rate of a port
+    that is made by hand, as numbers).
   </p>
 
   <h2>Common columns</h2>
@@ -172,8 +177,8 @@
 
     <column name="options" key="pvrdma-protect-traffic"
             type='{"type": "boolean"}'>
-      If true, <code>pvrdma-ctl</code> refuses a change that ends the traffic
-      of a port in use, unless it is given <code>--end-traffic</code>.
+      Unless this is false, <code>pvrdma-ctl</code> refuses a change that ends
+      the traffic of a port in use without <code>--end-traffic</code>.
     </column>
 
     <column name="hosts">
@@ -215,7 +220,9 @@
     <column name="namespace">
       The random 64-bit number of the port's id space, which QP numbers and
       memory keys belong to.  Chosen when the row is made, the same for life,
-      wherever the port goes.
+      wherever the port goes.  It is also the id by which a VM knows the port,
+      unless <ref column="external_ids"/> has <code>definition-id</code>, in
+      hexadecimal.
     </column>
 
     <column name="requested_host">
@@ -352,8 +359,9 @@
       <code>hca</code> (<code>trusted</code>, or <code>transport</code> with a
       rate limit), <code>pin</code> and <code>pinned-by</code>,
       <code>allowed-peers</code>, <code>protected</code>;
-      with <code>idle</code> it is down for a
-      reason of its own, and lets others have its GIDs.  With
+      with <code>idle</code> it claims no GIDs, because its options were never
+      right or it may be any tenant's.  While its VM is saved,
+      <code>saved</code> has the port's id.  With
       <code>defined</code> the agent created the port from its <ref
       table="Port"/> row, whose VLAN counts even while <ref column="vlan"/>
       lags behind; <code>note</code> names what of that definition is not in
@@ -428,7 +436,13 @@
       table="Host_Private" column="ports_in_use"/>.  With <code>dhcp</code> it
       knows the port option of that name.  With <code>nvme-gateway</code> it
       starts NVMe gateways.  With <code>gateway-handover</code> it hands their
-      paths over, and knows <code>wire-vlan</code>.
+      paths over, and knows <code>wire-vlan</code>.  With <code>port-ids</code>
+      it tells definitions of one name apart, and knows the owners of NVMe host
+      NQNs.  <code>host-nqn</code> then lists the host's own.
+      <code>host-nqns/</code><var>switch</var><code>/</code><var>port</var>
+      lists those that a port declares, and
+      <code>used-nqns/</code><var>switch</var><code>/</code><var>port</var> the
+      port's id and those that its VM has used.
       An uplink of type <code>roce</code> has the key
       <code>roce/</code><var>switch</var><code>/</code><var>name</var>, with
       <code>up</code> and its MTU, or <code>down:</code> and the reason.
@@ -480,8 +494,9 @@
       when the agent has not restored the value within 5 seconds.
     </column>
     <column name="ports_in_use">
-      The host's ports that a program or a VM has open, by name, as of the last
-      second.  <code>pvrdma-ctl</code> warns of changes that end their traffic.
+      The host's ports that a program, or a device with a QEMU, has open, by
+      name, as of the last second.  <code>pvrdma-ctl</code> refuses changes that
+      end their traffic.
     </column>
     <column name="resuming">
       True for the first ten seconds after a restart of the agent.  Programs
