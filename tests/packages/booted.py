@@ -189,7 +189,7 @@ def vm_device():
 
 class Guest(vm_nvme.Child):
     """Adds 'port', starts its unit, and connects vm-nvme, which plays QEMU and
-    the guest, as a user of the group kvm."""
+    the guest, as an ordinary user."""
 
     def __init__(self, port, role, address, options=''):
         self.unit = 'pvrdma-vm@' + port
@@ -198,9 +198,11 @@ class Guest(vm_nvme.Child):
            'type=pvrdma options:ip={1} {2}; systemctl start {3}'.format(
                port, address, options, self.unit))
         self.pid = self.device_pid()
-        self.launch('setpriv', '--reuid=alice', '--regid=kvm',
-                    '--clear-groups', HERE + '/vm-nvme', role,
-                    '/run/pvrdma-vm/%s.sock' % port, address)
+        user = 'setpriv', '--reuid=alice', '--regid=kvm', '--clear-groups'
+        socket = '/run/pvrdma-vm/%s.sock' % port
+        sh('%s test ! -w %s' % (' '.join(user), socket))
+        sh('/usr/libexec/ovs-pvrdma/pvrdma-vm-unit --user alice start ' + port)
+        self.launch(*user, HERE + '/vm-nvme', role, socket, address)
 
     def device_pid(self):
         return int(sh('systemctl show -P MainPID ' + self.unit))

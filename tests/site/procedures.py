@@ -70,6 +70,9 @@ def upgrade(site):
                 vm.device.reload()
         ctl('sync')
         site.check_traffic()
+        found = attempt('pvrdma-ctl', 'doctor', host=host).stdout
+        for step in '/etc/nvme/hostnqn', 'add --end-traffic to scripts':
+            assert (step in found) == (host != 'h4'), found
     site.type('upgrading', 'convert', 'h2')
     site.type('upgrading', 'replace-gateways --end', 'h1')
     await_handover(site, 4)
