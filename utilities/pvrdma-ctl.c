@@ -252,6 +252,7 @@ run_commands(struct ctl_command *commands, size_t n, struct ovsdb_idl *idl,
         if (!ctx.error) {
             apply_end(idl, commands, n);
             guard_end(&ctx, commands, n, apply_get_switches());
+            done = !ctx.try_again;
         }
         if (ctx.error) {
             ctl_fatal("%s", ctx.error);
@@ -556,6 +557,7 @@ run_all(const char *args, struct ctl_command *commands, size_t n)
     struct ovsdb_idl *idl = the_idl
         = ovsdb_idl_create(pvctl_options.db, &pvrec_idl_class, false, retry);
     unsigned int seqno = ovsdb_idl_get_seqno(idl);
+    bool asks_again = false;
     int64_t cfg = 0;
 
     ovsdb_idl_set_leader_only(idl, pvctl_options.leader_only);
@@ -566,14 +568,15 @@ run_all(const char *args, struct ctl_command *commands, size_t n)
         "that its servers run, most of them in a cluster", pvctl_options.db));
     for (;;) {
         run_idl(idl);
-        if (seqno != ovsdb_idl_get_seqno(idl)) {
+        if (seqno != ovsdb_idl_get_seqno(idl) || asks_again) {
             liveness_ask(idl, deadline_limit_ms(LIVENESS_ANSWER_MS));
             seqno = ovsdb_idl_get_seqno(idl);
             if (transact(args, commands, n, idl, &cfg)) {
                 break;
             }
+            asks_again = liveness_has_new_doubts();
         }
-        if (seqno == ovsdb_idl_get_seqno(idl)) {
+        if (seqno == ovsdb_idl_get_seqno(idl) && !asks_again) {
             ovsdb_idl_wait(idl);
             poll_block();
         }

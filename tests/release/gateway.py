@@ -29,8 +29,9 @@ def gateway_pid():
 def replace_gateway(vm):
     """The release's gateway does not tell which paths are usable."""
     def doctor():
-        return on('', *versions()[1].command('h1', 'pvrdma-ctl', 'doctor',
-                                             'vm'), check=False)
+        _, new = versions()
+        return on('', *new.command('h1', 'pvrdma-ctl', 'doctor', 'vm'),
+                  check=False)
 
     pid = gateway_pid()
     assert 'a write after the guest has given it up' in doctor()

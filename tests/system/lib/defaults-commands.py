@@ -27,6 +27,13 @@ def test_in_use():
     change('port-del dvs0 idle')
     refuses('give --end-traffic', 'port-del dvs0 db')
 
+    # The agent rests between its reports.
+    brief = define('brief', 'h1', '10.0.0.3', 'initiator')
+    wait_for('the report', lambda: is_in_use('brief'))
+    brief.end()
+    wait_for('its end', lambda: not state('h1', 'brief')['sessions'])
+    ctl('port-del dvs0 brief')
+
     on('h1', 'ovs-ofctl', 'mod-port', 'dvs0', 'db', 'down')
     wait_for('the row', lambda: 'db: down' in ctl('show'))
     refuses('give --end-traffic', 'apply -', EMPTY)

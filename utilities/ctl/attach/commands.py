@@ -220,12 +220,13 @@ class Command:
                  + shlex.join([self.port.switch, self.port.name]))
             return False
 
-        # The agent reports no use before the guest has loaded its driver.
+        # An agent of 0.8.0 reports no use before the guest has its driver.
         if self.domain.is_running and mark.read(self.domain.read(live=True)):
             in_use = True
         if (in_use or self.domain.is_saved) and not self.options.end_traffic:
             warn(f'{self.title} stays, because '
-                 + ('it is in use' if in_use else 'the saved VM needs it')
+                 + ('the saved VM needs it' if self.domain.is_saved
+                    else 'it is in use')
                  + f'; shut the VM down and give "pvrdma-ctl vm-detach '
                  f'{shlex.join([self.port.switch, self.domain.name])} --port '
                  f'{self.port.name}", or give --end-traffic')

@@ -31,6 +31,7 @@ static struct shash questions = SHASH_INITIALIZER(&questions);  /* By host. */
 
 /* Hosts, as a command names them, that are asked whatever their heartbeats. */
 static struct sset doubted = SSET_INITIALIZER(&doubted);
+static bool has_new_doubts;
 
 /* From the reports that are not void. */
 static struct sset reported_dead = SSET_INITIALIZER(&reported_dead);
@@ -255,10 +256,20 @@ ask_directly(const struct sset *hosts, int timeout_ms)
 }
 
 /* Has the next liveness_ask() ask the host that a command calls 'name'. */
-void
+bool
 liveness_doubt(const char *name)
 {
-    sset_add(&doubted, name);
+    bool is_new = sset_add(&doubted, name) != NULL;
+
+    has_new_doubts = has_new_doubts || is_new;
+    return is_new;
+}
+
+/* Has a host come into doubt since the last liveness_ask()? */
+bool
+liveness_has_new_doubts(void)
+{
+    return has_new_doubts;
 }
 
 /* Asks the hosts that are in doubt, and waits for at most 'timeout_ms' for
@@ -271,6 +282,7 @@ liveness_ask(struct ovsdb_idl *idl, int timeout_ms)
     const struct pvrec_host_private *row;
     const char *name = NULL;
 
+    has_new_doubts = false;
     if (!pvctl_indexes.host_private) {
         return;
     }

@@ -26,7 +26,8 @@
 
 struct ovsdb_idl;
 
-void liveness_doubt(const char *name);
+bool liveness_doubt(const char *name);
+bool liveness_has_new_doubts(void);
 void liveness_ask(struct ovsdb_idl *, int timeout_ms);
 
 bool liveness_is_current(const char *host);

@@ -9,10 +9,12 @@
 #include <string.h>
 
 #include "common/escape.h"
+#include "common/host-features.h"
 #include "common/setting.h"
 #include "ctl/base/origin.h"
 #include "ctl/base/pvctl-options.h"
 #include "ctl/base/warnings.h"
+#include "ctl/db/liveness.h"
 #include "ctl/db/pvctl.h"
 #include "ctl/definitions/inherit.h"
 #include "ctl/guard/change.h"
@@ -230,6 +232,25 @@ check_change(struct change *c, struct svec *ended)
 }
 
 /* Refuses the transaction for the sentences in 'ended'. */
+/* An agent reports the end of a use up to a second late, unless it is asked.
+ * Returns true if some have yet to be asked. */
+static bool
+doubt_reports(const struct ovsdb_idl *idl)
+{
+    const struct pvrec_host_private *row = NULL;
+    bool has_doubts = false;
+
+    PVREC_HOST_PRIVATE_FOR_EACH (row, idl) {
+        const struct pvrec_host *host = pvctl_host_find(row->host);
+
+        if (row->n_ports_in_use && host
+            && smap_get(&host->features, HOST_FEATURE_IDS)) {
+            has_doubts = liveness_doubt(row->host) || has_doubts;
+        }
+    }
+    return has_doubts;
+}
+
 static void
 protect_traffic(struct ctl_context *ctx, struct svec *ended)
 {
@@ -239,6 +260,10 @@ protect_traffic(struct ctl_context *ctx, struct svec *ended)
         warnings_add("without --end-traffic this change is refused");
         return;
     }
+    if (doubt_reports(ctx->idl)) {
+        ctx->try_again = true;
+        return;
+    }
 
     char *text = svec_join(ended, "; ", "");
     ctl_error(ctx, "nothing was changed, because %s.  Stop what uses the "
@@ -246,8 +271,9 @@ protect_traffic(struct ctl_context *ctx, struct svec *ended)
     free(text);
 }
 
-/* Judges what the 'n' 'commands' did.  Sets ctx->error to refuse it.  If one
- * of them is "apply", 'applied' has the switches of its file. */
+/* Judges what the 'n' 'commands' did.  Sets ctx->error to refuse it, or
+ * ctx->try_again to judge after liveness_ask().  If one of them is "apply",
+ * 'applied' has the switches of its file. */
 void
 guard_end(struct ctl_context *ctx, struct ctl_command *commands, size_t n,
           const struct sset *applied)
