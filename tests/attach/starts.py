@@ -68,7 +68,9 @@ def hook(bed):
         want_same(h1.xml('vm'), before)
         h1.sh('virsh destroy vm')
         want(not h1.has_device('vm'), 'the device runs on')
-        want('Deleted port vm' in h1.sh(DETACH + 'vm'), 'the port stays')
+        want(blocker or 'was saved on it' in h1.sh(DETACH + 'vm'), 'no word')
+        want('Deleted port vm' in h1.sh(DETACH + 'vm --end-traffic'),
+             'the port stays')
     skip_for(blocker)
 
 

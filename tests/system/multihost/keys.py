@@ -14,7 +14,7 @@ import sys
 import time
 
 sys.dont_write_bytecode = True
-from commands import attempt, on, run_tests, vsctl  # noqa: E402
+from commands import attempt, on, run_tests, vsctl, wait_for  # noqa: E402
 from ctl import howto_blocks                    # noqa: E402
 from far import restart                         # noqa: E402
 from join import (      # noqa: E402
@@ -122,6 +122,12 @@ def test_renewal():
     on('', 'openssl', 'verify', '-attime', str(int(time.time()) - 3600),
        '-CAfile', file_of('h1', 'ca.pem'), certificate)
     ctl('h2', 'show', 'dvs0')
+
+    good = certificate.read_bytes()
+    certificate.write_bytes(good + bytes(1 << 20))
+    with open('logs/h2-ovs-pvrdmad.log', encoding='utf-8') as log:
+        wait_for('the refusal', lambda: 'larger than 1 MiB' in log.read())
+    certificate.write_bytes(good)
 
 
 def test_refusals():

@@ -226,7 +226,8 @@ class Command:
         if (in_use or self.domain.is_saved) and not self.options.end_traffic:
             warn(f'{self.title} stays, because '
                  + ('the saved VM needs it' if self.domain.is_saved
-                    else 'it is in use')
+                    else 'it is in use, or a VM that was saved on it has not '
+                    'run since')
                  + f'; shut the VM down and give "pvrdma-ctl vm-detach '
                  f'{shlex.join([self.port.switch, self.domain.name])} --port '
                  f'{self.port.name}", or give --end-traffic')

@@ -255,7 +255,8 @@ ask_directly(const struct sset *hosts, int timeout_ms)
     free((void *) names);
 }
 
-/* Has the next liveness_ask() ask the host that a command calls 'name'. */
+/* Has the next liveness_ask() ask the host that a command calls 'name'.
+ * Returns false if it was in doubt already. */
 bool
 liveness_doubt(const char *name)
 {
