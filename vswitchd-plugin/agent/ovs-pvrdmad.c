@@ -366,9 +366,9 @@ read_keys(const struct host_config *hc, bool new)
         struct stat st;
 
         if (!stat(files[i], &st) && st.st_size > HOST_KEYS_MAX_MIB << 20) {
-            VLOG_ERR("%s is larger than %d MiB, so the keys are not read; "
-                     "name a file with only the key or certificate", files[i],
-                     HOST_KEYS_MAX_MIB);
+            VLOG_WARN("%s is larger than %d MiB, so the keys are not read; "
+                      "name a file with only the key or certificate", files[i],
+                      HOST_KEYS_MAX_MIB);
             return;
         }
     }

@@ -227,7 +227,7 @@ test_gateway_tells_its_subsystem(void)
 static void
 test_gateway_passes_only_an_admitted_host(void)
 {
-    const uint8_t connect = 1;
+    const uint8_t connect = 1, authenticate = 5;
     uint8_t command[64] = { FABRICS, [4] = connect, [39] = INLINE };
     uint8_t data[1024] = { [512] = 'a' };
 
@@ -245,11 +245,17 @@ test_gateway_passes_only_an_admitted_host(void)
     CU_ASSERT(!bed.n_passed && !strcmp(queue_get_host(bed.queue), "n"));
     bed.is_agent_late = false;
     bed_settle();
-    CU_ASSERT(bed.n_passed == 1);
+    CU_ASSERT(bed.n_passed == 1
+              && !strcmp((const char *) &bed.held[0].data[512], "n"));
     reply(0, FAILED, false);
+
+    /* The data of authentication name no host. */
     bed.other_host = true;
+    send_keyed(FABRICS, authenticate, 1024);
+    CU_ASSERT(!bed.violation && bed.n_passed == 2);
+    reply(0, FAILED, false);
     send_keyed(FABRICS, connect, 1024);
-    CU_ASSERT(bed.violation && bed.n_passed == 1);
+    CU_ASSERT(bed.violation && bed.n_passed == 2);
 }
 
 static void

@@ -97,6 +97,8 @@ ownership_read(const struct pvrec_port_binding *const bindings[],
     const struct pvrec_port_binding *own = NULL;
     struct ownership *o = xzalloc(sizeof *o);
 
+    shash_add_nocopy(&all, make_key(bindings[0]->switch_, bindings[0]->port),
+                     o);
     for (size_t i = 0; i < n; i++) {
         claims[i].turn = claims_get_turn(&bindings[i]->options);
     }
@@ -126,8 +128,6 @@ ownership_read(const struct pvrec_port_binding *const bindings[],
             compare_terms(o, own, bindings[i], &claims[i] == holder);
         }
     }
-    shash_add_nocopy(&all, make_key(bindings[0]->switch_, bindings[0]->port),
-                     o);
     return holder;
 }
 
