@@ -210,6 +210,14 @@ serve(const struct link_side *side)
     }
 }
 
+static const char *
+watch_queue(struct link *link, uint64_t *due_nsp)
+{
+    *due_nsp = 0;
+    return is_working(link) ? queue_watch(link->queue, clock_now_ns(), due_nsp)
+                            : NULL;
+}
+
 /* Calls queue_watch() if that is due.  Returns the time for the next call, or
  * 0 if 'watch_fd' will tell. */
 uint64_t
@@ -221,13 +229,16 @@ link_watch(struct link *link)
         return 0;
     }
 
-    /* After a stall of the process, answers may wait in the CQs. */
-    serve(&link->array);
-    serve(&link->guest);
-
     pthread_mutex_lock(&link->mutex);
-    const char *violation = !is_working(link) ? NULL
-        : queue_watch(link->queue, clock_now_ns(), &due_ns);
+    const char *violation = watch_queue(link, &due_ns);
+    if (violation) {
+        /* After a stall of the process, answers may wait in the CQs. */
+        pthread_mutex_unlock(&link->mutex);
+        serve(&link->array);
+        serve(&link->guest);
+        pthread_mutex_lock(&link->mutex);
+        violation = watch_queue(link, &due_ns);
+    }
     if (violation) {
         fail(link, violation, "");
     }
