@@ -132,6 +132,8 @@ class Hosts:
         """A launcher such as mpiexec copies its own host's environment to the
         ranks of other hosts.  So pvrdma-run goes by the host's name."""
         link = Path(self.sandbox.bindir, 'pvrdma-run')
+        if not link.is_symlink():       # The VMs' demos do not build it.
+            return
         program = shlex.quote(str(link.readlink()))
         env = shlex.quote(self.sandbox.dir) + '/$pvrdma_host/env'
         link.unlink()
