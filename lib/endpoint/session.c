@@ -181,7 +181,7 @@ handle_removed(void *device_)
     device->attr.up = false;
     show_port_state(device, was_up);
     cm_handle_removed(device);
-    if (device->ops->port_changed) {
+    if (device->ops && device->ops->port_changed) {
         device->ops->port_changed(device->aux);
     }
 }
@@ -234,7 +234,7 @@ handle_attrs(void *device_, const struct port_msg_attrs_reply *msg)
     }
     ud_update_gids(device);
     show_port_state(device, was_up);
-    if (device->ops->port_changed) {
+    if (device->ops && device->ops->port_changed) {
         device->ops->port_changed(device->aux);
     }
 

@@ -23,7 +23,7 @@
 #define SIZE(TYPE, MORE) .size = sizeof(struct TYPE) + (MORE)
 #define FAST_PAGES 4
 
-/* Changes the last record of its kind. */
+/* Changes the last record of its kind, but not the port's id. */
 static const struct row {
     enum state_kind kind;
     struct poke pokes[N_POKES];
@@ -138,8 +138,9 @@ copy_records(struct record_writer *w, const void *bytes, size_t size,
     const struct state_record *saved = records_find(&records, STATE_SAVED, 0);
     for (size_t i = 0; i < records.n && records.all[i] != saved; i++) {
         bool is_hit = records.all[i]->kind == row->kind
-                      && (i + 1 == records.n
-                          || records.all[i + 1]->kind != row->kind);
+                      && (row->kind == STATE_CLIENT ? !records.all[i]->key
+                          : i + 1 == records.n
+                            || records.all[i + 1]->kind != row->kind);
 
         copy_record(w, records.all[i], is_hit ? row : &(struct row) { 0 });
     }
