@@ -89,7 +89,8 @@ def test_changed_options():
 
 
 def test_stop():
-    """A terminal signals the worker too."""
+    """A terminal signals the worker too.  Its successor has no objects, so
+    the guest's requests only time out."""
     define('disk', 'h2', DISK, 'target')
     for n, signals_both in enumerate((False, True), 1):
         guest = define(f'db{n}', 'h1', f'10.0.0.{n}', 'initiator')
@@ -99,7 +100,7 @@ def test_stop():
             os.kill(worker, signal.SIGTERM)
         guest.device.terminate()
         assert guest.device.wait() == 0
-        assert guest.attempt('wait')['error'] != 'none'
+        assert signals_both or guest.attempt('wait')['error'] != 'none'
         wait_for('the port', lambda port=guest.port: not state(
             'h1', port)['sessions'])
         assert ended(worker) == signals_both
