@@ -251,7 +251,7 @@ tests_fuzz_fuzz_vm_roce_SOURCES = tests/fuzz/fuzz.h tests/fuzz/fuzz-vm-roce.c
 
 tests_fuzz_fuzz_vm_cm_CPPFLAGS = $(FUZZ_CORE_INCLUDES)
 tests_fuzz_fuzz_vm_cm_LDFLAGS = $(FUZZER_LINK)
-tests_fuzz_fuzz_vm_cm_LDADD = libpvrdma-vm.la libpvrdma-base.la
+tests_fuzz_fuzz_vm_cm_LDADD = libpvrdma-vm.la libpvrdma.la
 tests_fuzz_fuzz_vm_cm_SOURCES = tests/fuzz/fuzz.h tests/fuzz/fuzz-vm-cm.c
 
 tests_fuzz_fuzz_vfio_user_CPPFLAGS = $(FUZZ_CORE_INCLUDES)
