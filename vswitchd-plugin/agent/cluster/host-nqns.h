@@ -4,8 +4,8 @@
 #ifndef AGENT_CLUSTER_HOST_NQNS_H
 #define AGENT_CLUSTER_HOST_NQNS_H 1
 
-/* Who owns a host NQN.
- * ====================
+/* The owners of host NQNs.
+ * ========================
  *
  * An array sees all VMs of a host at one address, and tells them apart by the
  * NQN that each guest names itself.  So an NQN has an owner, which is the

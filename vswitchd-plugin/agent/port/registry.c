@@ -304,12 +304,12 @@ claim_gids(struct port *port, struct shash *claims)
     port_set_conflict(port, conflict);
 }
 
-/* Who claims first: a port that keeps the GIDs it had, then one that has
- * 'changed' ones, then the others.  Among those a faulty one is behind, and
- * then one that had to stand back before: so after a restart each has what it
- * had.  Last are those that the cluster denies them.  (That another host has a
- * GID is no reason: it shows in who claims it here, and they would take
- * turns.) */
+/* Ports claim GIDs in this order: one that keeps the GIDs it had, then one
+ * that has 'changed' ones, then the others.  Among those a faulty one is
+ * behind, and then one that had to stand back before: so after a restart each
+ * has what it had.  Last are those that the cluster denies them.  (That
+ * another host has a GID is no reason: that follows from the claims here, and
+ * the ports would take turns.) */
 #define N_CLAIM_RANKS 10
 static int
 claim_rank(const struct port *port, const struct sset *changed)
