@@ -71,6 +71,7 @@ TESTSUITE_AT = \
 	tests/system/sandbox.at \
 	tests/testsuite.at
 TESTSUITE_HELPERS = \
+	tests/support/archives.py \
 	tests/support/commands.py \
 	tests/support/proxmox_args.py \
 	tests/support/qemu_blocker.py \
@@ -125,11 +126,19 @@ TESTSUITE_HELPERS = \
 	tests/system/agent/disk.py \
 	tests/system/agent/policy.py \
 	tests/system/agent/privileges.py \
+	tests/system/agent/released-state/0.1.0/stored.tar.xz \
 	tests/system/agent/released-state/0.2.0/pvrdma-options.state \
 	tests/system/agent/released-state/0.2.0/pvrdma-policy.state \
+	tests/system/agent/released-state/0.2.0/stored.tar.xz \
 	tests/system/agent/released-state/0.3.0/pvrdma-options.state \
 	tests/system/agent/released-state/0.3.0/pvrdma-policy.state \
+	tests/system/agent/released-state/0.3.0/stored.tar.xz \
+	tests/system/agent/released-state/0.4.0/stored.tar.xz \
 	tests/system/agent/released-state/0.5.0/pvrdma-host.state \
+	tests/system/agent/released-state/0.6.0/stored.tar.xz \
+	tests/system/agent/released-state/0.7.0/stored.tar.xz \
+	tests/system/agent/released-state/0.8.0/stored.tar.xz \
+	tests/system/agent/released-state/README \
 	tests/system/agent/slow-database.py \
 	tests/system/agent/tls-versions.py \
 	tests/system/agent/vm-agent.py \
@@ -154,14 +163,18 @@ TESTSUITE_HELPERS = \
 	tests/system/lib/released-vm/0.3.0/keeper.txt \
 	tests/system/lib/released-vm/0.3.0/states.tar.xz \
 	tests/system/lib/released-vm/0.4.0/keeper.txt \
+	tests/system/lib/released-vm/0.4.0/saved-2.tar.xz \
 	tests/system/lib/released-vm/0.4.0/states.tar.xz \
 	tests/system/lib/released-vm/0.5.0/keeper.txt \
 	tests/system/lib/released-vm/0.5.0/states.tar.xz \
 	tests/system/lib/released-vm/0.6.0/keeper.txt \
 	tests/system/lib/released-vm/0.6.0/states.tar.xz \
 	tests/system/lib/released-vm/0.7.0/keeper.txt \
+	tests/system/lib/released-vm/0.7.0/saved-3.tar.xz \
 	tests/system/lib/released-vm/0.7.0/states.tar.xz \
 	tests/system/lib/released-vm/0.8.0/keeper.txt \
+	tests/system/lib/released-vm/0.8.0/saved-3.tar.xz \
+	tests/system/lib/released-vm/0.8.0/saved-4.tar.xz \
 	tests/system/lib/released-vm/0.8.0/states.tar.xz \
 	tests/system/lib/released-vm/README \
 	tests/system/lib/vm-formats.py \
@@ -322,6 +335,8 @@ EXTRA_DIST += \
 	tests/release/gateway.py \
 	tests/release/keeper-spy \
 	tests/release/make-samples \
+	tests/release/make-stored \
+	tests/release/later_versions.py \
 	tests/release/moves.py \
 	tests/release/released.py \
 	tests/packages/booted.py \

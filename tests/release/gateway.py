@@ -9,11 +9,12 @@ from pathlib import Path
 from commands import ctl, on, wait_for
 from far import ended
 from machines import fabric
-from moves import install, state_version, versions
+from moves import install, versions
 from nvme_array import Array, check_versions
 from played_qemu import Mover
 from played_vm import Vm
 from versions import agent, check_runs, restart
+from vm_samples import state_version
 
 ADDRESS = '10.9.9.1'
 DISK = Path('array.disk')

@@ -7,14 +7,13 @@ compares all that it reads.
 """
 import contextlib
 import os
-import struct
 
-import vm_samples
 from commands import TIMEOUT, vsctl, wait_for
 from played_qemu import Mover
 from played_vm import Vm, exact
 from versions import (
     agent, check_agent, from_environment, restart, trust_devices)
+from vm_samples import state_version
 
 
 def versions():
@@ -71,11 +70,6 @@ class Traveller:
 def traveller(number, *settings):
     with contextlib.ExitStack() as stack:
         yield Traveller(stack, number, settings)
-
-
-def state_version(image):
-    saved = vm_samples.payloads(image)[vm_samples.SAVED, 0]
-    return struct.unpack_from('I', saved, 4)[0]
 
 
 def there_and_back():

@@ -44,7 +44,8 @@ MAD_BUFFER = 512
 REGION_IOVA, FAST_IOVA, REGION_SIZE = 0x7f0000000100, 0x5000200, 6000
 LONG = 5000                     # A message that crosses their pages.
 
-IDS = {'client': 0x1111, 'server': 0x2222}      # Communication IDs.
+# Communication IDs.
+IDS = {'client': 0x1111, 'server': 0x2222, 'initiator': 0x3333}
 PSNS = {'client': 0xabcdef, 'server': 0x123456}
 OTHER = {'client': 'server', 'server': 'client'}
 
@@ -133,13 +134,13 @@ class Guest:
         return {'handle': handle, 'uar': PAGE * bool(context),
                 'ring': [addr + 8, addr + PAGE, 4 * DEPTH, 64]}
 
-    def create_qp(self, name, kind, pd, context=0, srq=None):
+    def create_qp(self, name, kind, pd, context=0, srq=None, n_sges=2):
         cq = self.create_cq(context)
         n_pages = 2 if srq else 3
         addr, directory = self.queue_pages(n_pages)
         qpn, handle, _ = self.create(
             CREATE_QP, 'Q11I3H3B', directory, pd, cq['handle'], cq['handle'],
-            srq['handle'] if srq else 0, DEPTH, 0 if srq else DEPTH, 2,
+            srq['handle'] if srq else 0, DEPTH, 0 if srq else DEPTH, n_sges,
             0 if srq else 1, 0, 0, 1, n_pages, 1, 0, 0, kind, bool(srq))
         self.known[name] = {
             'qpn': qpn, 'handle': handle, 'cq': cq, 'uar': cq['uar'],
@@ -239,14 +240,15 @@ class Guest:
                                        * MAD_BUFFER, 296,
                                        self.known['dma key']))
 
-    def pass_mad(self, kind, sender, body):
-        """Returns what follows the header of the MAD as it arrives."""
+    def pass_mad(self, kind, sender, body, to=GID, answer=None):
+        """Returns what follows the header of the MAD as it arrives, or of
+        the one of the kind 'answer'."""
         addr = self.known['mads'] + (DEPTH - 1) * MAD_BUFFER
         self.put(addr, struct.pack('>I4xQH6xII224s', 0x01070203, 77, kind,
                                    IDS[sender], self.known.get(sender + ' to',
                                                                0), body))
         self.post_send('gsi', 99, SEND, (addr, 256, self.known['dma key']),
-                       struct.pack('II8x16s3xB', 1, GSI_QKEY, GID, 64))
+                       struct.pack('II8x16s3xB', 1, GSI_QKEY, to, 64))
         arrived = []
 
         def has_arrived():
@@ -256,7 +258,7 @@ class Guest:
                     arrived.append(struct.unpack('>16xH6x232s', self.get(
                         self.known['mads'] + number * MAD_BUFFER + 40, 256)))
                     self.post_mad_buffer(number)
-            return [data for got, data in arrived if got == kind]
+            return [data for got, data in arrived if got == (answer or kind)]
 
         return wait_for('a MAD', has_arrived, seconds=30, pause_s=0.002)[0]
 

@@ -40,3 +40,7 @@ def edit(saved, wanted, change):
         total = (total ^ word) * 0x9e3779b97f4a7c15 % 2**64
         total ^= total >> 32
     return saved[:16] + struct.pack('Q', total) + body
+
+
+def state_version(image):
+    return struct.unpack_from('I', payloads(image)[SAVED, 0], 4)[0]

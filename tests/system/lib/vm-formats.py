@@ -15,10 +15,10 @@ import shutil
 import socket
 import struct
 import sys
-import tarfile
 from pathlib import Path
 
 sys.dont_write_bytecode = True
+import archives                         # noqa: E402
 import vm_samples                       # noqa: E402
 from commands import appctl, ctl, run_tests, wait_for  # noqa: E402
 from played_keeper import Keeper        # noqa: E402
@@ -27,9 +27,7 @@ from sample_qemu import Qemu            # noqa: E402
 from vm_samples import IMAGE, N_RECEIVED, SAVED, edit, payloads  # noqa: E402
 
 FOLDER = Path(__file__).with_name('released-vm') / sys.argv[1]
-with tarfile.open(FOLDER / 'states.tar.xz') as archive:
-    FILES = {member.name: archive.extractfile(member).read()
-             for member in archive}
+FILES = archives.read(FOLDER / 'states.tar.xz')
 
 # It has the interrupts that are to be repeated, which a load may add to.
 LIVE_DEVICE = 7
@@ -46,9 +44,9 @@ def worker():
 
 
 @contextlib.contextmanager
-def guest_of(name, keeper):
-    with Qemu(keeper.path, FILES[name + '.ram']) as qemu:
-        yield Guest(qemu, json.loads(FILES['guest.json']))
+def guest_of(name, keeper, files=FILES):
+    with Qemu(keeper.path, files[name + '.ram']) as qemu:
+        yield Guest(qemu, json.loads(files['guest.json']))
 
 
 @contextlib.contextmanager
@@ -107,29 +105,41 @@ def check_saved_again(qemu, image):
     assert not [key for key in old if old[key] != new.get(key)]
 
 
-def test_image():
+def check_image(files):
     with worker() as keeper:
         keeper.serve()
         keeper.expect('SERVING')
 
         # The switch does not await the sample's id.
-        with guest_of('image', keeper) as guest:
+        with guest_of('image', keeper, files) as guest:
             qemu = guest.qemu
             qemu.plug()
-            assert qemu.load(FILES['image']) and qemu.has_pci()
+            assert qemu.load(files['image']) and qemu.has_pci()
             qemu.start()
             guest.check_failed()
             qemu.stop()
             awaited = payloads(qemu.save())[IMAGE, 0][:8]
 
-        image = edit(FILES['image'], IMAGE, lambda head: awaited + head[8:])
-        with guest_of('image', keeper) as guest:
+        image = edit(files['image'], IMAGE, lambda head: awaited + head[8:])
+        with guest_of('image', keeper, files) as guest:
             qemu = guest.qemu
             qemu.plug()
             assert qemu.load(image) and qemu.has_pci()
             check_saved_again(qemu, image)
             qemu.start()
             check_goes_on(guest)
+
+
+def test_image():
+    check_image(FILES)
+
+
+def test_later_versions():
+    for path in sorted(FOLDER.glob('saved-*.tar.xz')):
+        files = archives.read(path)
+        version = vm_samples.state_version(files['image'])
+        assert path.name == f'saved-{version}.tar.xz'
+        check_image(files)
 
 
 def test_pending():

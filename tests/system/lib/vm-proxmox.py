@@ -8,6 +8,7 @@ import shlex
 import subprocess
 from pathlib import Path
 
+import archives
 import proxmox_args
 from commands import scaled
 from ctl import without_id
@@ -76,6 +77,15 @@ def check_arguments():
     assert (both.slot, both.sizes) == (0x18, ['2048'])
     assert both.args.count('vfio-user-pci') == 2
     refuse(BASE + both.settings, '.*cannot migrate', words=['--migratable'])
+
+
+def check_released():
+    """The lines of release 0.4.0 come back as they are."""
+    data = archives.read(Path(__file__).parents[1] / 'agent/released-state/'
+                         '0.4.0/stored.tar.xz')['100.conf'].decode()
+    assert data.endswith(
+        Printed(data, '--migratable', '--mac=52:54:00:00:00:01').settings
+        + '\n')
 
 
 def check_file():
@@ -187,6 +197,7 @@ def check_hookscript():
 
 
 check_arguments()
+check_released()
 check_file()
 check_settings()
 check_slots()

@@ -5,6 +5,7 @@
 usage: pods-rules.py TEST...
 """
 import base64
+import json
 import os
 import random
 import sys
@@ -13,6 +14,7 @@ from unittest import TestCase
 
 sys.dont_write_bytecode = True
 sys.path.append(os.environ['PVRDMA_TESTDIR'] + '/../utilities/kubernetes')
+import archives  # noqa: E402
 from commands import on, run_tests  # noqa: E402
 from pvrdma_kubernetes import (  # noqa: E402
     Problem, ensure_database, files, keys, networks, peers, policies, settings,
@@ -20,6 +22,8 @@ from pvrdma_kubernetes import (  # noqa: E402
 
 DEFAULTS = tenants.default_limits()
 GIGA = 10 ** 9
+RELEASED = archives.read(Path(__file__).parents[1] / 'agent/released-state/'
+                         '0.4.0/stored.tar.xz')
 
 
 def refused(words):
@@ -166,6 +170,16 @@ def test_networks():
     assert choose('10.0.0.1', '172.17.0.1', is_nodes=True) == '10.0.0.1'
 
 
+def test_released_settings():
+    found = settings.parse(json.loads(RELEASED['settings.json']))
+    assert (found.database, found.switch, found.metrics_port) == (
+        ['ssl:10.0.0.1:6646'], 'k8s', 7473)
+    assert found.limits == DEFAULTS | {
+        'max-rate': 10 * GIGA, 'max-sessions': 5, 'max-qp': 100, 'max-cq': 101,
+        'max-mr': 102, 'max-channels': 103, 'max-shm': 64 << 20,
+        'calls-per-second': 1000}
+
+
 def test_settings():
     assert settings.parse({'database': ' ', 'max-rate': ''}) == (
         settings.parse({}))
@@ -210,14 +224,18 @@ def test_sizes():
 
 
 def test_signer():
-    """With its own authority and with one of ovs-pki, as OpenSSL judges."""
+    """With its own authority, with the Secret of release 0.4.0 and with an
+    authority of ovs-pki, as OpenSSL judges."""
     on('', 'ovs-pki', '--dir=pki', '--log=pki.log', 'init')
     on('', *'openssl req -new -newkey rsa:2048 -nodes -keyout key.pem -out '
        'request.pem -subj /CN=victim -addext basicConstraints=CA:TRUE'.split())
     spec = {'username': 'nodes',
             'extra': {'authentication.kubernetes.io/node-name': ['node1']},
             'request': base64.b64encode(Path('request.pem').read_bytes())}
-    for authority in keys.Authority.make(), keys.Authority(
+    secret = json.loads(RELEASED['secret.json'])
+    stored = keys.Authority(base64.b64decode(secret['tls.key']),
+                            base64.b64decode(secret['tls.crt']))
+    for authority in keys.Authority.make(), stored, keys.Authority(
             Path('pki/switchca/private/cakey.pem').read_bytes(),
             Path('pki/switchca/cacert.pem').read_bytes()):
         Path('ca.pem').write_bytes(authority.certificate)
