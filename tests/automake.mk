@@ -330,7 +330,6 @@ GUESTS = \
 	tests/vms/storage.py \
 	tests/vms/succession.py
 EXTRA_DIST += \
-	tests/release/direct.py \
 	tests/release/exchange.py \
 	tests/release/gateway.py \
 	tests/release/keeper-spy \

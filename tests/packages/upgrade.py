@@ -14,7 +14,7 @@ from runner import SOURCE, case, want
 
 
 def make_image_with_release(bed):
-    released.check_history(SOURCE, released.LAST)
+    released.check_history(SOURCE)
     work = bed.directory / 'released'
     work.mkdir()
     output('sh', '-c', 'git -C "$0" archive --prefix=source/ "$1" | tar -x',

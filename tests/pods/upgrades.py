@@ -143,7 +143,7 @@ def test_absence(bed):
 
 
 def install_release(bed):
-    tree = released.find(str(SOURCE), str(bed.build), released.FOURTH)
+    tree = released.find(str(SOURCE), str(bed.build))
     builder = parts.Builder(bed.cluster.parts.product_image.parent)
     image = 'localhost/released:latest'
     parts.build_product(builder, Path(tree), image)
@@ -161,7 +161,7 @@ def install_release(bed):
     bed.cluster.install(manifest)
 
 
-@case('release', 'pods - a rolling upgrade from 0.4.0 fails nothing')
+@case('release', 'pods - an upgrade from the last release fails nothing')
 def test_release(bed):
     install_release(bed)
     kubectl('patch', SYSTEM, 'configmap/settings', '--patch',

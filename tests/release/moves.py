@@ -93,35 +93,6 @@ def version_2_moves():
                 one.move_to(host, version=2)
 
 
-def version_2_refused():
-    """Release 0.3.0 would lay a ring of 9 SGEs out as one of 16.  It would
-    refuse doorbells in a file of FUSE before it reads the state."""
-    old, _ = versions()
-    refusal = 'its state has another version'
-    with traveller(2, 'doorbells=trapped') as one:
-        qemu = one.qemu
-        qemu.move()
-        one.vm.run('serve as=program sges=9')
-        with one.traffic():
-            with qemu.second_qemu() as destination:
-                assert qemu.source.begin_log()
-                with qemu.paused():
-                    image = qemu.source.save()
-                    assert state_version(image) == 2
-                    assert not destination.load(image)
-            assert refusal in one.devices['h1'].log()
-            one.check_on('h2')
-
-            install(old, 'h2')
-            one.devices['h2'].reload(refusal)
-            one.check_on('h2')
-
-        # Without such a queue it moves again.
-        one.vm.run('serve as=kernel')
-        with one.traffic():
-            one.move_to('h1')
-
-
 def reloaded_and_moved():
     """Today's worker inherits the carrier in the released journal."""
     _, new = versions()

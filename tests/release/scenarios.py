@@ -7,14 +7,11 @@ upgrade uses only the commands that the documentation gives to operators.
 """
 import contextlib
 import json
-import os
 from typing import Callable, NamedTuple
 
-import direct
 import gateway
 import moves
 import nvme_array
-import released
 import stored
 from commands import TIMEOUT, on, vsctl, wait_for
 from exchange import (End, address_of, compare_all, compare_verbs, peers,
@@ -22,16 +19,11 @@ from exchange import (End, address_of, compare_all, compare_verbs, peers,
 from far import DIRECT_PORTS, programs_streams
 from played_vm import Vm, exact
 from versions import (
-    Version, agent, check_agent, from_environment, host_of, in_rundir, read,
-    restart, start, stop, trust_devices)
+    agent, check_agent, from_environment, host_of, in_rundir, read, restart,
+    start, stop, trust_devices)
 
 OLD = from_environment('PVRDMA_RELEASED')
 NEW = from_environment('PVRDMA_TODAY')
-IS_FIRST = OLD.name == released.FIRST[:7]
-IS_BEFORE_0_4 = OLD.name in [commit[:7] for commit in (
-    released.FIRST, released.SECOND, released.THIRD)]
-IS_BEFORE_0_5 = IS_BEFORE_0_4 or OLD.name == released.FOURTH[:7]
-HAS_GATEWAY = OLD.name in [commit[:7] for commit in released.WITH_GATEWAY]
 
 COMPANION_MAC = '52:54:00:00:00:01'
 COMPANION_GID = 'fe80::5054:ff:fe00:1'
@@ -78,14 +70,10 @@ def compare_across(on_h1, on_h2):
     compare_verbs(End('h1p3', on_h1), End('h2p3', on_h2), 'tcp')
 
 
-def compare_defaults(on_h1, on_h2, cause):
-    """Ports without options take a direct stream.  Beside a release before
-    0.5.0 they take the relay, and today's agent gives that 'cause'."""
+def compare_defaults(on_h1, on_h2):
+    """Ports without options take a direct stream."""
     with traffic((End('h1p1', on_h1), End('h2p1', on_h2))):
-        if IS_BEFORE_0_5:
-            assert cause in agent('h1', 'pvrdma/show', 'h1p1')
-        else:
-            wait_for('a direct stream', lambda: programs_streams(DIRECT_PORTS))
+        wait_for('a direct stream', lambda: programs_streams(DIRECT_PORTS))
 
 
 def released_traffic():
@@ -133,7 +121,7 @@ def released_library_with_todays():
     prepare_hosts()
     check_agent('h1', NEW)
     compare_paths(OLD, NEW)
-    compare_defaults(NEW, OLD, 'the library of an older release')
+    compare_defaults(NEW, OLD)
 
 
 def released_library_with_itself():
@@ -141,25 +129,15 @@ def released_library_with_itself():
 
 
 def released_library_limited():
-    """A library before 0.4.0 keeps no rate limit, so its trust gives way to
-    the relay's cap."""
-    def is_told():
-        shown = agent('h1', 'pvrdma/show', 'h1p3')
-        return 'tcp (relayed)' in shown and 'its library is older' in shown
-
     def is_throttled():
         port, = json.loads(agent('h1', 'pvrdma/show', '--format=json', 'h1p3'))
         return port.get('max_rate_waited_ms')
 
     with traffic((End('h1p3', OLD), End('h2p3', NEW))):
         assert 'relayed' not in agent('h1', 'pvrdma/show', 'h1p3')
-        vsctl('set Interface h1p3 options:max-rate=1G', host='h1')
-        if IS_BEFORE_0_4:
-            wait_for('the relay and the warning', is_told)
-        else:
-            vsctl('set Interface h1p3 options:max-rate=20M', host='h1')
-            wait_for('the library to wait for its limit', is_throttled)
-            assert 'relayed' not in agent('h1', 'pvrdma/show', 'h1p3')
+        vsctl('set Interface h1p3 options:max-rate=20M', host='h1')
+        wait_for('the library to wait for its limit', is_throttled)
+        assert 'relayed' not in agent('h1', 'pvrdma/show', 'h1p3')
 
 
 # --- Two hosts and a standalone database; the agents are upgraded first ---
@@ -184,21 +162,17 @@ def agents_side_by_side():
     check_agent('h2', OLD)
     compare_across(NEW, OLD)
     compare_across(OLD, NEW)
-    compare_defaults(NEW, NEW, 'agent is of another release')
+    compare_defaults(NEW, NEW)
 
 
 def released_agent_dials():
     """h1 dials.  In the scenario "agents" h1 has today's agent."""
     upgrade_agent('h2')
     sync()
-    compare_defaults(OLD, NEW, '')
+    compare_defaults(OLD, NEW)
 
 
 def standalone_converted():
-    if IS_FIRST:
-        refusal = on('', 'sh', '-c', '"$0" switch-add-host dvs0 h1 2>&1; :',
-                     NEW.path('utilities', 'pvrdma-ctl'))
-        assert 'pvrdma-cluster convert' in refusal, refusal
     with released_traffic():
         restart('', 'pvrdma-db', NEW)
         NEW.run('', 'pvrdma-cluster', 'convert')
@@ -256,50 +230,17 @@ def group_binds_released_agent():
         define('--may-exist portgroup-add dvs0 all -- --may-exist port-add'
                ' dvs0 h2p2 portgroup=all -- portgroup-set dvs0 g peers='
                + peers_)
-        assert ('allowed peers of defined' if IS_FIRST
-                else 'verdict: tcp') in trace(), trace()
+        assert 'verdict: tcp' in trace(), trace()
 
-    if not IS_FIRST:            # The agent creates a port that has DHCP.
-        define('switch-add-host dvs0 h2'
-               ' -- port-add dvs0 leased host=h2 ip=10.9.8.1/24 dhcp=true')
-        wait_for('the port', lambda: '10.9.8.1' in NEW.run(
-            '', 'pvrdma-ctl', 'list', 'Port_Gid'))
-
-        said = on('', 'sh', '-c', '"$0" port-set dvs0 leased max-rate=1G 2>&1',
-                  NEW.path('utilities', 'pvrdma-ctl'))
-        assert ('h2 is too old' in said) == IS_BEFORE_0_4, said
-        assert 'h1' not in said, said
-
-
-# --- Central definitions of the second release ---
-
-def defined_under_second():
-    def define(version, words):
-        version.run('', 'pvrdma-ctl', TIMEOUT, '--wait=hosts',
-                    *words.split())
-
-    def reaches():
-        return 'verdict: memcpy' in agent('h1', 'pvrdma/trace', 'a', 'b')
-
-    define(OLD, 'switch-add s -- switch-add-host s h1 -- portgroup-add s g'
-           ' peers=a,b -- port-add s a portgroup=g host=h1 ip=10.9.0.1'
-           ' -- port-add s b portgroup=g host=h1 ip=10.9.0.2')
-    text = NEW.run('', 'pvrdma-ctl', 'export')
-    assert reaches() and 'port b portgroup=g' in text
-    for peers_ in 'g', '10.9.0.0/16':
-        define(NEW, '--end-traffic portgroup-set s g peers=' + peers_)
-        assert not reaches()
-
-    # The old agent's copy of the list does not become the host's own.
-    define(NEW, '--end-traffic portgroup-set s g peers=nobody')
-    restart('h1', 'ovs-pvrdmad', NEW)
-    define(NEW, 'sync')
-    define(NEW, '--end-traffic portgroup-set s g peers=g')
-    assert reaches() and 'was removed' not in agent('h1', 'pvrdma/show')
-    NEW.run('', 'pvrdma-cluster', 'convert')
-    define(OLD, '--end-traffic portgroup-set s g peers=a,b')
-    assert stored.served_version() == NEW.schema()['version']
-    assert reaches() and NEW.run('', 'pvrdma-ctl', 'export') == text
+    define('switch-add-host dvs0 h2'
+           ' -- port-add dvs0 leased host=h2 ip=10.9.8.1/24 dhcp=true')
+    wait_for('the port', lambda: '10.9.8.1' in NEW.run(
+        '', 'pvrdma-ctl', 'list', 'Port_Gid'))
+    said = on('', 'sh', '-c', '"$0" port-set dvs0 leased max-rate=1G '
+              'host-nqn=nqn.2027-01.example:a 2>&1',
+              NEW.path('utilities', 'pvrdma-ctl'))
+    assert 'h2 is too old for host-nqn=nqn.2027-01.example:a,' in said, said
+    assert 'h1' not in said, said
 
 
 # --- One host: conf.db, the local database and the run directory ---
@@ -376,24 +317,13 @@ def databases_opened():
     compare_all(End('p1', NEW), End('p2', OLD))
 
 
-def second_library():
-    ends = End('p1', OLD), End('p2', NEW)
-    give_addresses('p1', 'p2')
-    compare_all(*ends)
-    direct.join_group('p1', 'p2')
-    compare_all(*ends)
-    direct.compare_copies(*ends)
-
-
 def start_vm(version, port, role):
     return Vm(version.path('utilities', 'pvrdma-vm'), port, address_of(port),
               role)
 
 
 def released_device_upgraded():
-    """Each keeper runs the workers of both versions.  The way back to 0.3.0
-    works because the guest's kernel rounds its SGE counts, and while the
-    doorbells are not in a file of FUSE."""
+    """Each keeper runs the workers of both versions."""
     trust_devices()
     prepare_hosts()
     for keeper, other, doorbells in ((OLD, NEW, 'auto'), (NEW, OLD, 'auto'),
@@ -405,49 +335,23 @@ def released_device_upgraded():
                 start_vm(OLD, 'h2p1', 'target') as old, exact(guest, old):
             has_fuse = 'by page fault' in agent('h1', 'pvrdma/show', 'h1p1')
             assert not has_fuse or doorbells == 'auto'
-            is_one_way = has_fuse and IS_BEFORE_0_4
             for version in other, keeper, other:
                 moves.install(version, 'h1')
-                guest.reload('the running program goes on'
-                             if is_one_way and version == OLD else None)
-                guest.wait_for_io()
-
-
-def reloads_beside_second():
-    trust_devices()
-    prepare_hosts()
-    for port in 'h1p2', 'h2p1':
-        with start_vm(NEW, 'h1p1', 'initiator') as guest, \
-                start_vm(OLD, port, 'target') as old, exact(guest, old):
-            if port == 'h1p2':
-                guest.reload('the agent is too old')
-                restart('h1', 'ovs-pvrdmad', NEW)
-            for _ in range(5):
                 guest.reload()
-            done = old.ask_to_reload()
-            assert done.returncode and 'runs on' in done.stderr, done
-
-
-def moves_beside_second():
-    trust_devices()
-    on('h1', 'env', 'PYTHONPATH=%s/support' % os.environ['PVRDMA_TESTDIR'],
-       'PVRDMA_OLD_VM=' + OLD.path('utilities', 'pvrdma-vm'), 'python3',
-       os.environ['PVRDMA_TESTDIR'] + '/system/lib/vm-migration.py',
-       'old_peer')
+                guest.wait_for_io()
 
 
 class Scenario(NamedTuple):
     name: str
     sandbox: list[str]                  # Command, up to its COMMAND.
     steps: dict[str, Callable]          # By title.
-    old: Version = OLD
 
 
 def sandbox(version, options):
     return [version.path('utilities', 'pvrdma-sandbox'), *options.split()]
 
 
-OF_ANY = [
+ALL = [
     Scenario('library', sandbox(NEW, '--hosts 2 --ports p1,p2,p3'), {
         "its library with today's agent and peers":
             released_library_with_todays,
@@ -469,43 +373,18 @@ OF_ANY = [
     Scenario('host', sandbox(OLD, '--ports p1,p2,p3,p4'), {
         'its run directory and tickets are opened': run_directory_opened,
         'its conf.db and local database are opened': databases_opened}),
-]
-OF_SECOND = [
-    Scenario('direct', sandbox(NEW, '--ports p1,p2'), {
-        "its library with today's, in a group too": second_library}),
-    Scenario('direct-agent', sandbox(OLD, '--ports p1,p2'), {
-        'the same under its agent': second_library}),
-    Scenario('defined', sandbox(OLD, '--hosts 2 --bare'), {
-        'its agent fails closed, and its definitions go on':
-            defined_under_second}),
-    Scenario('reload', sandbox(OLD, '--hosts 2'), {
-        'a device is reloaded beside its agents and devices':
-            reloads_beside_second}),
-    Scenario('move', sandbox(NEW, '--hosts 2'), {
-        'a VM moves whose peer is its device': moves_beside_second}),
-]
-OF_MIGRATING = [
     Scenario('device', sandbox(NEW, '--hosts 2'), {
         "its device's state and keeper go on with today's, and back":
             released_device_upgraded}),
     Scenario('migration', sandbox(OLD, '--hosts 2 --ports p1'), {
         "a VM moves from its host to today's, and back": moves.there_and_back,
-        'a VM with a state of version 2':
-            moves.version_2_refused if IS_BEFORE_0_4
-            else moves.version_2_moves,
+        'a VM with a state of version 2': moves.version_2_moves,
         'a VM that began under its device is reloaded, and moves':
             moves.reloaded_and_moved}),
-]
-OF_DIRECT_STREAMS = [] if IS_BEFORE_0_5 else [
     Scenario('greeting', sandbox(OLD, '--hosts 2 --ports p1'), {
         "its host opens a direct stream to today's": released_agent_dials}),
-]
-OF_GATEWAYS = [
     Scenario('gateway', nvme_array.WITH_FABRIC + sandbox(
         OLD, '--hosts 2 --bare --network loopback --trust vm-user'), {
         'its NVMe gateway outlives an upgrade, and is then replaced':
             gateway.outlives_upgrade}),
-] if HAS_GATEWAY else []
-ALL = {released.FIRST[:7]: OF_ANY,
-       released.SECOND[:7]: OF_SECOND}.get(
-           OLD.name, OF_ANY + OF_MIGRATING + OF_DIRECT_STREAMS + OF_GATEWAYS)
+]

@@ -158,18 +158,6 @@ def test_peer_ends():
                 'pvrdma/show', guest.port, host='h2', check=False))
 
 
-def test_old_peer():
-    """The peer is the program that PVRDMA_OLD_VM names."""
-    add_by_hand('h2', 'h2old', 'ip=10.9.1.1')
-    with Vm(os.environ['PVRDMA_OLD_VM'], 'h2old', '10.9.1.1',
-            'target') as target, \
-            Traveller('initiator', 'h1', 'h2') as guest, exact(guest, target):
-        for path in ['memcpy', 'tcp'] * 3:
-            guest.qemu.move()
-            wait_for(path, lambda: guest.paths() == {path})
-            guest.wait_for_io()
-
-
 def test_connecting():
     """The request is made while its listener moves."""
     with pair() as (guest, target):
