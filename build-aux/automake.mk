@@ -30,7 +30,6 @@ EXTRA_DIST += \
 	build-aux/unpack-ovn \
 	build-aux/unpack-promtool \
 	build-aux/unpack-rdma-core-tests \
-	build-aux/switch-checks \
 	build-aux/unrun-lines \
 	build-aux/with-ccache
 

@@ -358,7 +358,6 @@ EXTRA_DIST += \
 	tests/release/stored.py \
 	tests/release/versions.py
 EXTRA_DIST += $(TESTSUITE_AT) $(TESTSUITE_HELPERS) $(GUESTS) \
-	tests/untrusted-checks \
 	tests/untrusted-files \
 	tests/allowed-skips \
 	tests/atlocal.in \
