@@ -170,6 +170,11 @@ struct port_ticket {
 #define PORT_HELLO_LEAVE 4096   /* Also in the reply: see VM_LEAVE. */
 #define PORT_HELLO_DETAIL 8192  /* See VM_DETAIL. */
 #define PORT_HELLO_DHCP 16384   /* See VM_DHCP. */
+#define PORT_HELLO_RATE 8       /* Also in the reply: see rate.h. */
+#define PORT_HELLO_ECHOED                                               \
+    (PORT_HELLO_VM | PORT_HELLO_ROCE | PORT_HELLO_ROCE_EXT | PORT_HELLO_MARKS \
+     | PORT_HELLO_TRAFFIC | PORT_HELLO_LOOKUP | PORT_HELLO_LEAVE        \
+     | PORT_HELLO_RATE)
 struct port_msg_hello {
     struct port_msg_hdr hdr;
     uint32_t magic;             /* PORT_MSG_MAGIC. */

@@ -24,8 +24,6 @@
 
 #include "wire/port-msg.h"
 
-#define PORT_HELLO_RATE 8       /* Also in the reply. */
-
 /* RATE.  fds: [0] the bucket, unless 'rate' is 0. */
 struct port_msg_rate {
     struct port_msg_hdr hdr;

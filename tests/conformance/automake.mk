@@ -5,9 +5,14 @@
 if HAVE_CUNIT
 # What stands in for the world in more than one program: an agent, a libibverbs
 # without a device, and virtual machines (see conf-vm.h).
-noinst_LTLIBRARIES += tests/libstandin.la
+noinst_LTLIBRARIES += tests/libfakebinding.la tests/libstandin.la
+tests_libfakebinding_la_CPPFLAGS = $(AM_CPPFLAGS) -I$(srcdir)/vswitchd-plugin \
+	-isystem $(OVSBUILDDIR)
+tests_libfakebinding_la_SOURCES = \
+	tests/support/fake-agent/fake-agent-binding.c \
+	vswitchd-plugin/agent/connect/binding-machine.c
 tests_libstandin_la_LIBADD = tests/libvmdriver.la libpvrdma-vm.la \
-	libpvrdma-roce.la
+	libpvrdma-roce.la tests/libfakebinding.la
 tests_libstandin_la_SOURCES = \
 	tests/conformance/harness/conf-handover.c \
 	tests/conformance/harness/conf-handover.h \

@@ -112,7 +112,7 @@ static const struct method {
     { "members", "session mgid members", true },
     { "cm", CM " ?gone", false },
     { "cm-failed", CM " #error", true },
-    { "hello", "version host", false },
+    { "hello", "version level host", false },
 };
 
 /* The database does not know "x". */
@@ -349,8 +349,9 @@ guest_act(const struct step *s, struct fuzz_input *in)
     switch (op % 8) {
     case 0: case 1:
         u.connect = (struct port_msg_connect) {
-            .hdr.flags = n & 1 ? PORT_CONNECT_TRAVELS
-                         : n & 8 ? PORT_CONNECT_KERNEL : 0,
+            .hdr.flags = PORT_CONNECT_CAN_REST
+                         | (n & 1 ? PORT_CONNECT_TRAVELS
+                            : n & 8 ? PORT_CONNECT_KERNEL : 0),
             .qpn = s->near.qpn, .peer_qpn = s->far.qpn, .qp_type = PORT_QP_RC,
             .binding = n / 4 % 2, .channel = n & 2 ? g->channel : 0,
         };
@@ -479,6 +480,7 @@ make_members(const struct step *s, bool is_reply)
 
     json_object_put_string(json, "host", s->host->name);
     far_put_number(json, "version", PEERS_VERSION);
+    far_put_number(json, "level", 1);
     far_put_bytes(json, "channel", c->uuid, sizeof c->uuid);
     far_put_bytes(json, "goal", channels[s->channel ^ 1].uuid, sizeof c->uuid);
     far_put_bytes(json, "ticket", c->uuid, TUNNEL_TICKET_SIZE);

@@ -30,6 +30,7 @@ def counted(data):
 def said(name, flags=0, **values):
     """For fuzz_guest_say()."""
     body = message(name, **values)[16:]
+    flags |= port_client.CAN_REST * (name == 'connect')
     n_bytes = max(len(body.rstrip(b'\0')), min(len(body), 48))
     return (struct.pack('=BBH', pm.LAYOUTS[name][0], FD_KINDS.get(name, 0),
                         flags) + counted(body[:n_bytes]))

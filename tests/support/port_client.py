@@ -21,7 +21,9 @@ HELLO, ATTRS, LEASE, RESUME = 1, 2, 3, 4
 RELEASE, CONNECT, DISCONNECT = 16, 17, 18
 CHANNEL, BOUND, ANSWER, REVOKE, CHANGED = 32, 33, 34, 35, 36
 WANT_LANE, LANE = 24, 40
-RESOLVE, RESOLVED, PEER_GIDS = 19, 37, 38
+RESOLVE, RESOLVED, PEER_GIDS, RATE = 19, 37, 38, 44
+VERSION, OLDEST_VERSION = 4, 3
+CAN_REST = 8                    # A flag of each CONNECT.
 WAITING, NO_TARGET, REFUSED = 1, 2, 3
 MAGIC = 0x50565244
 QP, CQ, MR = 1, 2, 3
@@ -72,8 +74,14 @@ class Endpoint:
     def recv(self, timeout=5):
         while True:
             m = self.recv_any(timeout)
-            if m[0] != PEER_GIDS or not self.skip_gids:
+            if not self.skips(m):
                 return m
+
+    def skips(self, m):
+        if m[0] == RATE:
+            for fd in m[4]:
+                os.close(fd)
+        return m[0] == RATE or (m[0] == PEER_GIDS and self.skip_gids)
 
     def recv_any(self, timeout):
         self.sock.settimeout(scaled(timeout))
@@ -110,11 +118,11 @@ class Endpoint:
         while (not self.notices
                and select.select([self.sock], [], [], seconds)[0]):
             m = self.recv_any(5)
-            if m[0] != PEER_GIDS or not self.skip_gids:
+            if not self.skips(m):
                 self.notices.append(m)
         return not self.notices
 
-    def hello_body(self, magic=MAGIC, low=1, high=1):
+    def hello_body(self, magic=MAGIC, low=OLDEST_VERSION, high=VERSION):
         return struct.pack("=IHH16s", magic, low, high, b"agent-client")
 
     def hello(self):
@@ -154,7 +162,7 @@ class Endpoint:
     def wish(self, qpn, gid, peer, channel=0, index=0, kind=2, flags=0):
         self.send(packet(CONNECT, struct.pack("=II16sIB3xI", qpn, peer, gid,
                                               index, kind, channel),
-                         flags=flags))
+                         flags=flags | CAN_REST))
 
     def answer(self):
         m = self.notice(ANSWER)

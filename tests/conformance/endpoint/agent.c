@@ -198,33 +198,12 @@ test_revoke_after_restart(void)
     }
 }
 
-/* How many QPs of all sessions want a peer or, if 'bound', have one, as the
- * agent knows. */
-static size_t
-count_wishes(bool bound)
-{
-    size_t n = 0;
-
-    pthread_mutex_lock(&conf_agent->mutex);
-    for (struct list *s = conf_agent->sessions.next;
-         s != &conf_agent->sessions; s = s->next) {
-        struct fake_session *session = LIST_ELEMENT(s, struct fake_session,
-                                                    node);
-        for (struct list *w = session->wishes.next; w != &session->wishes;
-             w = w->next) {
-            n += !bound || LIST_ELEMENT(w, struct fake_wish, node)->bound;
-        }
-    }
-    pthread_mutex_unlock(&conf_agent->mutex);
-    return n;
-}
-
 static bool
 wishes_become(size_t n, bool bound)
 {
     uint64_t deadline = clock_now_ns() + conf_ms(1000) * CLOCK_NS_PER_MS;
 
-    while (count_wishes(bound) != n) {
+    while (fake_agent_n_requests(conf_agent, bound) != n) {
         if (clock_now_ns() > deadline) {
             return false;
         }
@@ -261,30 +240,6 @@ test_notices_to_a_busy_agent(void)
     REQUIRE(wishes_become(0, false));
 }
 
-/* Takes all bindings back, and tells the QPs that somebody wishes for them. */
-static void
-call_all_back(void)
-{
-    pthread_mutex_lock(&conf_agent->mutex);
-    for (struct list *s = conf_agent->sessions.next;
-         s != &conf_agent->sessions; s = s->next) {
-        struct fake_session *session = LIST_ELEMENT(s, struct fake_session,
-                                                    node);
-        for (struct list *n = session->wishes.next; n != &session->wishes;
-             n = n->next) {
-            struct fake_wish *w = LIST_ELEMENT(n, struct fake_wish, node);
-            struct port_msg_answer msg = { .qpn = w->msg.qpn,
-                                           .answer = PORT_ANSWER_WAITING };
-
-            w->bound = false;
-            port_msg_init(&msg.hdr, PORT_MSG_ANSWER, sizeof msg, 0);
-            msg.hdr.flags = PORT_ANSWER_AGAIN;
-            fake_session_send(session, &msg, sizeof msg, NULL, 0);
-        }
-    }
-    pthread_mutex_unlock(&conf_agent->mutex);
-}
-
 /* A QP that lost its peer connects again when it is told to, but not if it
  * holds anything of the old connection. */
 static void
@@ -296,16 +251,16 @@ test_called_back(void)
     REQUIRE(conf_pair_more(&used, &p, NULL));
     for (int i = 0; i < 3; i++) {
         REQUIRE(wishes_become(i ? 2 : 4, true));
-        call_all_back();
+        fake_agent_call_all_back(conf_agent);
     }
     REQUIRE(wishes_become(2, true));
     REQUIRE(conf_quiet(p.a, 20));
-    REQUIRE(count_wishes(true) == 2);
+    REQUIRE(fake_agent_n_requests(conf_agent, true) == 2);
     REQUIRE(conf_roundtrip(&p));
     REQUIRE(conf_roundtrip(&used));     /* Its channel is there yet. */
-    call_all_back();
+    fake_agent_call_all_back(conf_agent);
     REQUIRE(conf_quiet(p.a, 20));
-    REQUIRE(count_wishes(true) == 0);
+    REQUIRE(fake_agent_n_requests(conf_agent, true) == 0);
 
     /* One that only receives, and was never anything else. */
     struct conf_opts opts = conf_default_opts();
@@ -315,7 +270,7 @@ test_called_back(void)
             && !conf_qp_rtr(p.qb, 0, p.qa->qpn, &opts)
             && conf_connect(p.qa, 1, p.qb->qpn, &opts));
     REQUIRE(wishes_become(2, true));
-    call_all_back();
+    fake_agent_call_all_back(conf_agent);
     REQUIRE(wishes_become(2, true));
     REQUIRE(conf_quiet(p.a, 20));
     REQUIRE(conf_roundtrip(&p));

@@ -130,6 +130,17 @@ fake_channel_make(struct fake_agent *agent, struct fake_session *a,
     return c;
 }
 
+struct fake_channel *
+fake_channel_lookup(struct fake_agent *agent, uint32_t id)
+{
+    LIST_FOR_EACH (struct fake_channel, c, node, &agent->channels) {
+        if (c->id == id) {
+            return c;
+        }
+    }
+    return NULL;
+}
+
 /* Returns the channel between 'a' and 'b', made if there is none. */
 struct fake_channel *
 fake_channel_get(struct fake_agent *agent, struct fake_session *a,
@@ -201,11 +212,7 @@ fake_revoke(struct fake_channel *c, bool peer_gone)
         if (!s) {
             continue;
         }
-        for (struct list *node = s->wishes.next; node != &s->wishes;
-             node = node->next) {
-            struct fake_wish *w = LIST_ELEMENT(node, struct fake_wish, node);
-            w->bound = w->bound && w->channel != c->id;
-        }
+        fake_requests_lose_channel(s, c->id);
         if (!s->dead) {
             fake_session_send(s, &msg, sizeof msg, NULL, 0);
         }
@@ -232,20 +239,6 @@ fake_session_gone(struct fake_agent *agent, struct fake_session *s)
 }
 
 /* Policy. */
-
-bool
-fake_channel_is_leaving(struct fake_agent *agent, uint32_t id)
-{
-    for (struct list *node = agent->channels.next; node != &agent->channels;
-         node = node->next) {
-        struct fake_channel *c = LIST_ELEMENT(node, struct fake_channel,
-                                              node);
-        if (c->id == id) {
-            return c->leaving;
-        }
-    }
-    return false;
-}
 
 /* From now on channels are of 'kind', and all pairs that are bound move to
  * new ones. */

@@ -2,8 +2,8 @@
  * Copyright (c) 2026 The ovs-pvrdma authors.
  */
 
-/* What the fake agent answers.  See vswitchd-plugin/agent/handlers.c and
- * connect.c for the real thing. */
+/* What the fake agent answers.  See vswitchd-plugin/agent/handlers.c for the
+ * real thing. */
 
 #include "support/fake-agent/fake-agent-private.h"
 
@@ -17,6 +17,7 @@
 #include <unistd.h>
 
 #include "wire/chan-shm.h"
+#include "wire/marks.h"
 #include "wire/port-msg-vm.h"
 #include "wire/rate.h"
 
@@ -36,10 +37,10 @@ static void
 handle_hello(struct fake_agent *agent, struct fake_session *s,
              const struct port_msg_hdr *hdr)
 {
-    size_t size = counters_size(FAKE_MAX_ROWS);
+    size_t size = counters_size_with_marks(FAKE_MAX_ROWS);
     const int fds[] = { fake_memory(size), agent->pins_fds[s->port] };
     struct port_msg_hello_reply reply = {
-        .magic = PORT_MSG_MAGIC, .version = PORT_MSG_VERSION_TRANSPORT,
+        .magic = PORT_MSG_MAGIC, .version = PORT_MSG_VERSION_IDS,
         .pins_slot = fake_pins_join(agent, s),
         .session = s->id, .counters_rows = FAKE_MAX_ROWS,
         .namespace_id = s->port + 1,
@@ -48,7 +49,6 @@ handle_hello(struct fake_agent *agent, struct fake_session *s,
     s->greeted = true;
     s->resumes = hdr->flags & PORT_HELLO_RESUMES;
     s->takes_link = hdr->flags & PORT_HELLO_ROCE;
-    s->paces = hdr->flags & PORT_HELLO_RATE;
     s->counters = mmap(NULL, size, PROT_READ | PROT_WRITE, MAP_SHARED, fds[0],
                        0);
     if (s->counters == MAP_FAILED) {
@@ -57,8 +57,7 @@ handle_hello(struct fake_agent *agent, struct fake_session *s,
     }
     port_msg_init(&reply.hdr, PORT_MSG_HELLO, sizeof reply, hdr->xid);
     s->is_vm = hdr->flags & PORT_HELLO_VM;
-    reply.hdr.flags = hdr->flags & (PORT_HELLO_LEAVE | PORT_HELLO_ROCE
-                                    | PORT_HELLO_RATE);
+    reply.hdr.flags = hdr->flags & PORT_HELLO_ECHOED;
     fake_session_send(s, &reply, sizeof reply, fds, 2);
     close(fds[0]);
 }
@@ -301,139 +300,7 @@ handle_resume(struct fake_agent *agent, struct fake_session *s,
     }
 }
 
-/* Connecting. */
-
-static struct fake_wish *
-find_wish(struct fake_session *s, uint32_t qpn)
-{
-    for (struct list *node = s->wishes.next; node != &s->wishes;
-         node = node->next) {
-        struct fake_wish *w = LIST_ELEMENT(node, struct fake_wish, node);
-        if (w->msg.qpn == qpn) {
-            return w;
-        }
-    }
-    return NULL;
-}
-
-static void
-answer(struct fake_wish *w, enum port_answer code, const char *reason)
-{
-    struct port_msg_answer msg = { .qpn = w->msg.qpn, .answer = code };
-    snprintf(msg.reason, sizeof msg.reason, "%s", reason);
-    port_msg_init(&msg.hdr, PORT_MSG_ANSWER, sizeof msg, 0);
-    fake_session_send(w->session, &msg, sizeof msg, NULL, 0);
-}
-
-static void
-send_bound(const struct fake_wish *w, bool move)
-{
-    struct port_msg_bound msg = {
-        .qpn = w->msg.qpn, .peer_qpn = w->msg.peer_qpn,
-        .channel = w->channel, .path = w->path, .side = w->side,
-        .peer_binding = w->peer_binding,
-    };
-    port_msg_init(&msg.hdr, PORT_MSG_BOUND, sizeof msg, 0);
-    msg.hdr.flags = (move ? PORT_BOUND_MOVE : 0)
-                    | w->msg.binding << PORT_BOUND_BINDING_SHIFT;
-    fake_session_send(w->session, &msg, sizeof msg, NULL, 0);
-}
-
-static void
-bind_both(struct fake_agent *agent, struct fake_wish *first,
-          struct fake_wish *second, bool move)
-{
-    struct fake_channel *c = fake_channel_get(agent, first->session,
-                                              second->session);
-    first->bound = second->bound = true;
-    first->channel = second->channel = c->id;
-    first->path = second->path = c->hca ? PORT_PATH_HCA
-                                 : c->stream ? PORT_PATH_TCP
-                                 : PORT_PATH_MEMCPY;
-    first->side = c->loop || c->ends[0] == first->session ? 0 : 1;
-    if (second != first) {
-        second->side = !first->side;
-    }
-    first->peer_binding = second->msg.binding;
-    second->peer_binding = first->msg.binding;
-    first->arrived = second->arrived = !move;
-    send_bound(first, move);
-    usleep(agent->bound_gap_ms * 1000);
-    if (second != first) {
-        send_bound(second, move);
-    }
-}
-
-static bool
-name_each_other(const struct fake_wish *a, const struct fake_wish *b)
-{
-    uint8_t gid_a[16], gid_b[16];
-
-    fake_agent_gid(a->session->port, gid_a);
-    fake_agent_gid(b->session->port, gid_b);
-    return a->msg.peer_qpn == b->msg.qpn && b->msg.peer_qpn == a->msg.qpn
-           && !memcmp(a->msg.peer_gid, gid_b, 16)
-           && !memcmp(b->msg.peer_gid, gid_a, 16);
-}
-
-/* Binds all pairs on channels that are leaving to others, to which they are
- * to move. */
-void
-fake_move_pairs(struct fake_agent *agent)
-{
-    for (struct list *n = agent->sessions.next; n != &agent->sessions;
-         n = n->next) {
-        struct fake_session *s = LIST_ELEMENT(n, struct fake_session, node);
-        for (struct list *m = s->wishes.next; m != &s->wishes; m = m->next) {
-            struct fake_wish *w = LIST_ELEMENT(m, struct fake_wish, node);
-            struct fake_session *t = fake_find_owner(agent, w->msg.peer_gid,
-                                                     w->msg.peer_qpn);
-            struct fake_wish *peer = t ? find_wish(t, w->msg.peer_qpn) : NULL;
-            if (w->bound && peer && peer->bound && s != t
-                && name_each_other(w, peer)
-                && fake_channel_is_leaving(agent, w->channel)) {
-                bind_both(agent, w, peer, true);
-            }
-        }
-    }
-}
-
-/* Have all that were to move said that they did? */
-bool
-fake_all_arrived(struct fake_agent *agent)
-{
-    for (struct list *n = agent->sessions.next; n != &agent->sessions;
-         n = n->next) {
-        struct fake_session *s = LIST_ELEMENT(n, struct fake_session, node);
-        for (struct list *m = s->wishes.next; m != &s->wishes; m = m->next) {
-            struct fake_wish *w = LIST_ELEMENT(m, struct fake_wish, node);
-            if (w->bound && !w->arrived) {
-                return false;
-            }
-        }
-    }
-    return true;
-}
-
-/* The device cannot carry the QP 'qpn' of 's', and its peer: they get a stream
- * instead; 'live': they move there. */
-void
-fake_not_by_hca(struct fake_agent *agent, struct fake_session *s,
-                uint32_t qpn, bool live)
-{
-    struct fake_wish *w = find_wish(s, qpn);
-    struct fake_session *t = w ? fake_find_owner(agent, w->msg.peer_gid,
-                                                 w->msg.peer_qpn) : NULL;
-    struct fake_wish *peer = t ? find_wish(t, w->msg.peer_qpn) : NULL;
-    enum fake_streams streams = agent->streams;
-
-    if (peer && w->bound && peer->bound && w->path == PORT_PATH_HCA
-        && name_each_other(w, peer)) {
-        agent->streams = FAKE_UNIX;
-        bind_both(agent, w, peer, live);
-        agent->streams = streams;
-    }
-}
+/* QPs. */
 
 /* Does 's' say that its QP 'qpn' can take requests? */
 bool
@@ -465,142 +332,17 @@ fake_find_owner(struct fake_agent *agent, const uint8_t gid[16],
     return NULL;
 }
 
+/* Passes MARKS to the other end of the channel. */
 static void
-evaluate(struct fake_agent *agent, struct fake_wish *w)
+handle_marks(struct fake_agent *agent, const struct fake_session *s,
+             const struct port_msg_marks *msg)
 {
-    struct fake_session *s = fake_find_owner(agent, w->msg.peer_gid,
-                                             w->msg.peer_qpn);
-    struct fake_wish *target = s ? find_wish(s, w->msg.peer_qpn) : NULL;
-    static const uint8_t native[16] = FAKE_NATIVE_GID;
-    uint32_t tap = fake_tap_to(agent, w->session, s);
-    bool may_come = !s && (!w->session->is_vm || agent->awaited_ports);
+    const struct fake_channel *c = fake_channel_lookup(agent, msg->channel);
+    struct fake_session *to = c ? c->ends[c->ends[0] == s] : NULL;
 
-    if (tap) {
-        w->bound = w->arrived = true;
-        w->channel = tap;
-        w->path = PORT_PATH_ROCE;
-        send_bound(w, false);
-    } else if (w->session->native && !memcmp(w->msg.peer_gid, native, 16)) {
-        w->bound = w->arrived = true;
-        w->channel = w->session->native;
-        w->path = PORT_PATH_HCA;
-        send_bound(w, false);
-    } else if (!(w->msg.hdr.flags & PORT_CONNECT_TRAVELS
-                 && (may_come || target))
-               && (!s || s->dead || !fake_is_alive(s, w->msg.peer_qpn))) {
-        answer(w, PORT_ANSWER_NO_TARGET, "no such QP");
-    } else if (target && !target->bound && name_each_other(w, target)) {
-        enum fake_streams streams = agent->streams;
-
-        if (streams == FAKE_HCA && w->msg.hdr.flags & PORT_CONNECT_TRAVELS) {
-            agent->streams = FAKE_UNIX;
-        }
-        bind_both(agent, target, w, false);
-        agent->streams = streams;
-    } else {
-        answer(w, PORT_ANSWER_WAITING, "the peer is not ready yet");
+    if (to && !to->dead) {
+        fake_session_send(to, msg, sizeof *msg, NULL, 0);
     }
-}
-
-/* The other end of 'w' stands alone from now on; 'waits': for a QP that goes
- * on in another endpoint. */
-static void
-unbind_peer(struct fake_agent *agent, const struct fake_wish *w, bool waits)
-{
-    for (struct list *node = agent->sessions.next; node != &agent->sessions;
-         node = node->next) {
-        struct fake_session *s = LIST_ELEMENT(node, struct fake_session,
-                                              node);
-        struct fake_wish *peer = find_wish(s, w->msg.peer_qpn);
-        if (peer && peer != w && peer->bound && name_each_other(w, peer)
-            && agent->streams != FAKE_ROCE) {
-            peer->bound = false;
-            peer->channel = 0;
-            peer->is_held = waits;
-            if (waits) {
-                send_bound(peer, false);
-            }
-        }
-    }
-}
-
-static void
-handle_connect(struct fake_agent *agent, struct fake_session *s,
-               const struct port_msg_connect *msg)
-{
-    struct fake_wish *w = find_wish(s, msg->qpn);
-
-    if (w && w->bound && w->msg.binding && w->msg.binding != msg->binding) {
-        unbind_peer(agent, w, false);   /* Another number is another wish. */
-        w->bound = false;
-    }
-    if (w && w->bound && !msg->channel) {
-        send_bound(w, !w->arrived);     /* It only asks. */
-        return;
-    } else if (w && w->bound) {
-        if (msg->channel != w->channel) {
-            send_bound(w, true);
-        }
-        w->arrived = msg->channel == w->channel;
-        return;
-    } else if (w && w->is_held && msg->channel) {
-        return;                 /* Its arrival has crossed the hold. */
-    }
-    if (!w) {
-        w = calloc(1, sizeof *w);
-        w->session = s;
-        list_push_back(&s->wishes, &w->node);
-    }
-    w->is_held = false;
-    w->msg = *msg;
-    w->msg.binding = agent->no_bindings ? 0 : msg->binding;
-    if (msg->channel) {
-        w->bound = true;        /* A claim; taken on trust. */
-        w->channel = msg->channel;
-        w->path = PORT_PATH_MEMCPY;     /* Nobody looks. */
-        return;
-    }
-    evaluate(agent, w);
-}
-
-static void
-handle_disconnect(struct fake_agent *agent, struct fake_session *s,
-                  const struct port_msg_disconnect *msg)
-{
-    struct fake_wish *w = find_wish(s, msg->qpn);
-
-    if (w) {
-        unbind_peer(agent, w, msg->hdr.flags & PORT_DISCONNECT_TRAVELS);
-        list_remove(&w->node);
-        free(w);
-    }
-}
-
-static void
-handle_vm_leave(struct fake_agent *agent, struct fake_session *s,
-                const struct port_msg_vm_leave *msg)
-{
-    struct port_msg_vm_leave reply = *msg;
-
-    LIST_FOR_EACH (const struct fake_wish, w, node, &s->wishes) {
-        if (w->bound && (w->path == PORT_PATH_HCA || !w->arrived)) {
-            reply.error = EBUSY;
-        }
-    }
-    s->leaves = !reply.error && msg->step <= PORT_VM_SAVE;
-    if (s->leaves) {
-        agent->awaited_ports |= 1U << s->port;
-        LIST_FOR_EACH_POP (struct fake_wish, w, node, &s->wishes) {
-            if (w->bound) {
-                unbind_peer(agent, w, true);
-                w->channel = 0;
-                send_bound(w, false);
-            }
-            free(w);
-        }
-    }
-    port_msg_init(&reply.hdr, PORT_MSG_VM_LEAVE, sizeof reply, 0);
-    fake_session_send(s, &reply, sizeof reply, NULL, 0);
 }
 
 /* Handles a well-formed message. */
@@ -640,11 +382,11 @@ fake_handle(struct fake_agent *agent, struct fake_session *s,
         break;
     case PORT_MSG_CONNECT:
         if (!s->leaves) {
-            handle_connect(agent, s, (const void *) hdr);
+            fake_handle_connect(agent, s, (const void *) hdr);
         }
         break;
     case PORT_MSG_VM_LEAVE:
-        handle_vm_leave(agent, s, (const void *) hdr);
+        fake_handle_vm_leave(agent, s, (const void *) hdr);
         break;
     case PORT_MSG_WANT_LANE:
         fake_channel_want_lane(agent, s, (const void *) hdr);
@@ -662,7 +404,7 @@ fake_handle(struct fake_agent *agent, struct fake_session *s,
         fake_hca_handle_key(agent, s, (const void *) hdr);
         break;
     case PORT_MSG_DISCONNECT:
-        handle_disconnect(agent, s, (const void *) hdr);
+        fake_handle_disconnect(agent, s, (const void *) hdr);
         break;
     case PORT_MSG_ATTACH:
     case PORT_MSG_DETACH:
@@ -670,6 +412,12 @@ fake_handle(struct fake_agent *agent, struct fake_session *s,
         break;
     case PORT_MSG_RESOLVE:
         fake_handle_resolve(agent, s, (const void *) hdr);
+        break;
+    case PORT_MSG_MARKS:
+        handle_marks(agent, s, (const void *) hdr);
+        break;
+    case PORT_MSG_CM_LOOKUP:
+        send_error(s, hdr, ENOBUFS);    /* It does not tell. */
         break;
     case PORT_MSG_CM_LISTEN: {
         struct port_msg_hdr reply;

@@ -8,6 +8,7 @@
  *
  *     fake-agent.c          life cycle, thread, sockets
  *     fake-agent-msgs.c     what it answers
+ *     fake-agent-binding.c  bindings
  *     fake-agent-channels.c channels
  *     fake-agent-stream.c   channels over streams
  *     fake-agent-hca.c      channels by a device
@@ -26,23 +27,9 @@
 #include "wire/pins.h"
 #include "wire/port-msg-hca.h"
 #include "wire/port-msg-transport.h"
+#include "wire/port-msg-vm.h"
 
 #define FAKE_MAX_ROWS 8192
-
-/* A QP that wants another. */
-struct fake_wish {
-    struct list node;           /* In session's 'wishes'. */
-    struct fake_session *session;
-    struct port_msg_connect msg;
-    bool bound;
-    uint32_t channel;           /* Id; with 'bound'. */
-    uint8_t side;
-    uint8_t path;               /* enum port_path; with 'bound'. */
-    uint8_t peer_binding;       /* The peer's number; with 'bound'. */
-    bool arrived;               /* It said that it is on 'channel'. */
-    bool is_held;               /* It was told to wait for its peer, and has
-                                 * not asked since. */
-};
 
 /* What a session has to do with a multicast group. */
 struct fake_group {
@@ -92,11 +79,10 @@ struct fake_session {
     struct counters_head *counters;
     struct pins_slot *pins;     /* NULL before its hello. */
     struct list leases;         /* Of QP numbers. */
-    struct list wishes;
+    struct list requests;       /* See fake-agent-binding.c. */
     struct list groups;         /* struct fake_group. */
     bool dead;                  /* To be closed. */
     bool takes_link;            /* It has set PORT_HELLO_ROCE. */
-    bool paces;                 /* It has set PORT_HELLO_RATE. */
     bool resumes;               /* It has tickets of an earlier agent. */
     bool is_vm;
     bool leaves;                /* Its VM_LEAVE was accepted. */
@@ -183,14 +169,10 @@ void fake_streams_end(struct fake_channel *, bool shut);
 void fake_relays_wait(struct fake_agent *);
 void fake_stream_handle_broken(struct fake_agent *, struct fake_session *,
                                const struct port_msg_broken *);
-void fake_move_pairs(struct fake_agent *);
-bool fake_all_arrived(struct fake_agent *);
-bool fake_channel_is_leaving(struct fake_agent *, uint32_t id);
-void fake_not_by_hca(struct fake_agent *, struct fake_session *,
-                     uint32_t qpn, bool live);
 void fake_revoke(struct fake_channel *, bool peer_gone);
 int fake_memory(size_t size);
 void fake_make_ticket(struct port_ticket *, const struct fake_ticket *);
+struct fake_channel *fake_channel_lookup(struct fake_agent *, uint32_t id);
 struct fake_channel *fake_channel_find(struct fake_agent *,
                                        const struct fake_session *,
                                        const struct fake_session *);
@@ -206,6 +188,20 @@ void fake_session_gone(struct fake_agent *, struct fake_session *);
 struct fake_session *fake_find_owner(struct fake_agent *,
                                      const uint8_t gid[16], uint32_t qpn);
 bool fake_is_alive(struct fake_session *, uint32_t qpn);
+
+/* fake-agent-binding.c */
+void fake_handle_connect(struct fake_agent *, struct fake_session *,
+                         const struct port_msg_connect *);
+void fake_handle_disconnect(struct fake_agent *, struct fake_session *,
+                            const struct port_msg_disconnect *);
+void fake_handle_vm_leave(struct fake_agent *, struct fake_session *,
+                          const struct port_msg_vm_leave *);
+void fake_requests_free(struct fake_session *);
+void fake_requests_lose_channel(struct fake_session *, uint32_t id);
+void fake_move_pairs(struct fake_agent *);
+bool fake_all_arrived(struct fake_agent *);
+void fake_not_by_hca(struct fake_agent *, struct fake_session *,
+                     uint32_t qpn, bool live);
 
 /* fake-agent-hca.c */
 void fake_pins_init(struct fake_agent *);

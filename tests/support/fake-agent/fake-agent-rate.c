@@ -18,11 +18,8 @@ fake_rate_tell(const struct fake_agent *agent, struct fake_session *s)
     struct port_msg_rate msg = { .rate = s->port ? 0 : agent->rate,
                                  .burst_ns = FAKE_BURST_NS };
 
-    if (s->paces) {
-        port_msg_init(&msg.hdr, PORT_MSG_RATE, sizeof msg, 0);
-        fake_session_send(s, &msg, sizeof msg, &agent->bucket_fd,
-                          msg.rate != 0);
-    }
+    port_msg_init(&msg.hdr, PORT_MSG_RATE, sizeof msg, 0);
+    fake_session_send(s, &msg, sizeof msg, &agent->bucket_fd, msg.rate != 0);
 }
 
 /* Limits port 0 to 'rate' bits a second, with a new bucket; 0 ends the limit.

@@ -58,7 +58,7 @@ session_open(struct fake_agent *agent, unsigned int port)
     s->id = ++agent->next_session;
     s->fd = fd;
     list_init(&s->leases);
-    list_init(&s->wishes);
+    list_init(&s->requests);
     list_init(&s->groups);
     list_push_back(&agent->sessions, &s->node);
 }
@@ -76,12 +76,7 @@ session_close(struct fake_agent *agent, struct fake_session *s, bool tell)
         list_remove(&g->node);
         free(g);
     }
-    while (!list_is_empty(&s->wishes)) {
-        struct fake_wish *w = LIST_ELEMENT(s->wishes.next, struct fake_wish,
-                                           node);
-        list_remove(&w->node);
-        free(w);
-    }
+    fake_requests_free(s);
     while (!list_is_empty(&s->leases)) {
         struct fake_lease *l = LIST_ELEMENT(s->leases.next, struct fake_lease,
                                             node);
@@ -89,7 +84,7 @@ session_close(struct fake_agent *agent, struct fake_session *s, bool tell)
         free(l);
     }
     if (s->counters) {
-        munmap(s->counters, counters_size(FAKE_MAX_ROWS));
+        munmap(s->counters, counters_size_with_marks(FAKE_MAX_ROWS));
     }
     if (s->pins) {
         atomic_store(&s->pins->session, 0);
@@ -417,8 +412,7 @@ fake_agent_refuse_leases(struct fake_agent *agent, bool refuse)
     pthread_mutex_unlock(&agent->mutex);
 }
 
-/* With 'known' false, new wishes lose their binding numbers, as in an agent
- * that knows none. */
+/* With 'known' false, new requests lose their binding numbers. */
 void
 fake_agent_set_bindings(struct fake_agent *agent, bool known)
 {

@@ -93,6 +93,8 @@ void fake_agent_hold_streams(struct fake_agent *, bool);
 unsigned int fake_agent_n_streams(struct fake_agent *);
 int fake_agent_n_transports(struct fake_agent *);
 void fake_agent_catch_up(struct fake_agent *);
+void fake_agent_call_all_back(struct fake_agent *);
+size_t fake_agent_n_requests(struct fake_agent *, bool bound);
 unsigned int fake_agent_n_sessions(struct fake_agent *);
 unsigned int fake_agent_n_resumed(struct fake_agent *);
 unsigned int fake_agent_n_resolves(struct fake_agent *);

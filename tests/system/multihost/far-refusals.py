@@ -123,7 +123,8 @@ def test_greetings():
     for change in (dict(host=None), dict(host=0), dict(version=None),
                    dict(version='2'), dict(version=3)):
         hello = {name: value for name, value in {
-            'version': 2, 'host': 'h0', **change}.items() if value is not None}
+            'version': 2, 'level': 1, 'host': 'h0', **change}.items()
+            if value is not None}
         with socket.create_connection((H1, CONTROL), scaled(20)) as link:
             link.sendall(json.dumps(dict(method='hello', params=[hello],
                                          id=None)).encode()
@@ -133,7 +134,8 @@ def test_greetings():
         assert count_malformed() == before, change
     with socket.create_connection((H1, CONTROL), scaled(20)) as link:
         link.sendall(json.dumps(dict(method='batch', id=None, params=[
-            'hello', dict(version=2, host='h0'), 'want', {}])).encode())
+            'hello', dict(version=2, level=1, host='h0'),
+            'want', {}])).encode())
         with contextlib.suppress(ConnectionError):
             link.makefile('rb').read()
     assert count_malformed() == before

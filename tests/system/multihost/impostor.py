@@ -41,7 +41,8 @@ class Agent:
             assert raw.version() in ("TLSv1.2", "TLSv1.3"), raw.version()
         self.socket = raw
         self.text = ""
-        self.say("hello", version=2, host=name)
+        self.batch = []         # Methods and their objects, in turn.
+        self.say("hello", version=2, level=1, host=name)
 
     def say(self, method, **params):
         self.socket.sendall(json.dumps(
@@ -50,7 +51,7 @@ class Agent:
     def hear(self, timeout=scaled(20)):
         """The next notification, or None at the connection's end."""
         deadline = time.monotonic() + timeout
-        while True:
+        while not self.batch:
             try:
                 message, end = json.JSONDecoder().raw_decode(self.text)
             except ValueError:
@@ -69,8 +70,11 @@ class Agent:
                 self.socket.sendall(json.dumps(
                     {"id": message["id"], "result": message["params"],
                      "error": None}).encode())
+            elif message.get("method") == "batch":
+                self.batch = message["params"]
             elif message.get("method"):
                 return message["method"], message["params"][0]
+        return self.batch.pop(0), self.batch.pop(0)
 
     def hear_of(self, *methods, timeout=scaled(20)):
         """The next one of these methods."""

@@ -51,7 +51,6 @@ static struct end {
     struct channel *channel;
     struct flow flows[N_QPS];
     int streams[N_LANES];       /* Each lane's next stream, or -1. */
-    bool is_old;                /* It behaves as release 0.6.0. */
 } ends[2];
 
 static struct fake_agent *agent;
@@ -140,20 +139,6 @@ control(struct end *e)
     }
 }
 
-/* Release 0.6.0 repeats no AGREE unasked, and always waits for its own. */
-static void
-play_old(const struct end *e)
-{
-    for (int i = 0; e->is_old && i < N_QPS; i++) {
-        struct qp *qp = e->flows[i].qp;
-
-        qp_move(qp)->agreed_lane = UINT8_MAX;
-        if (qp_move(qp)->state == QP_MOVE_ASKED) {
-            atomic_store(&qp->arrival.waits_on, qp_move(qp)->target);
-        }
-    }
-}
-
 static int
 move(const struct end *e, unsigned int i, unsigned int lane)
 {
@@ -237,8 +222,6 @@ take_random_step(bool breaks)
     } else if (breaks) {
         make_stream(lane);
     }
-    play_old(&ends[0]);
-    play_old(&ends[1]);
 }
 
 /* Gives 'e' all that it waits for.  Returns true if it has nothing to do. */
@@ -249,11 +232,9 @@ run_all(struct end *e)
 
     for (int lane = 0; lane < N_LANES; lane++) {
         take_stream(e, lane);
-        play_old(e);
         serve(e, lane);
     }
     control(e);
-    play_old(e);
     take_completions(e);
     for (int i = 0; i < N_QPS; i++) {
         is_idle = is_idle && e->flows[i].n_done == e->flows[i].n_posted
@@ -372,13 +353,10 @@ close_bed(void)
 
 /* --- Cases --- */
 
-/* 'old_side' is the end that plays release 0.6.0, or -1. */
 static void
-run_seeds(bool breaks, int old_side)
+run_seeds(bool breaks)
 {
     open_bed();
-    ends[0].is_old = old_side == 0;
-    ends[1].is_old = old_side == 1;
     for (unsigned int seed = 1; seed <= N_SEEDS; seed++) {
         dice = seed;
         for (int i = 0; i < N_STEPS; i++) {
@@ -405,20 +383,13 @@ run_seeds(bool breaks, int old_side)
 static void
 test_moves_lose_nothing(void)
 {
-    run_seeds(false, -1);
+    run_seeds(false);
 }
 
 static void
 test_moves_survive_breaks(void)
 {
-    run_seeds(true, -1);
-}
-
-static void
-test_moves_with_old_peer(void)
-{
-    run_seeds(true, 0);
-    run_seeds(true, 1);
+    run_seeds(true);
 }
 
 /* Lets 'ms' pass, in which only 'lane' is served. */
@@ -656,7 +627,6 @@ main(void)
     CU_pSuite suite = CU_add_suite("moves", NULL, NULL);
     CU_ADD_TEST(suite, test_moves_lose_nothing);
     CU_ADD_TEST(suite, test_moves_survive_breaks);
-    CU_ADD_TEST(suite, test_moves_with_old_peer);
     CU_ADD_TEST(suite, test_moves_report_blocked_lane);
     CU_ADD_TEST(suite, test_moves_answer_never_comes);
     CU_ADD_TEST(suite, test_moves_bound_is_late);
