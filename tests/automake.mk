@@ -16,6 +16,7 @@ TESTSUITE_AT = \
 	tests/system/agent/policy.at \
 	tests/system/agent/disk.at \
 	tests/system/agent/privileges.at \
+	tests/system/agent/released-state.at \
 	tests/system/agent/schema.at \
 	tests/system/agent/vm-agent.at \
 	tests/system/docs.at \
@@ -116,6 +117,7 @@ TESTSUITE_HELPERS = \
 	tests/system/agent/doctor.py \
 	tests/system/agent/played-qemu.py \
 	tests/system/agent/founding.py \
+	tests/system/agent/released-state.py \
 	tests/system/agent/sizes.py \
 	tests/system/agent/guest-refusals.py \
 	tests/system/agent/lost-conditions.py \

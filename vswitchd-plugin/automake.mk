@@ -61,6 +61,7 @@ libpvrdma_settings_la_SOURCES = \
 	vswitchd-plugin/common/roce-options.c \
 	vswitchd-plugin/common/roce-options.h \
 	vswitchd-plugin/common/setting.c \
+	vswitchd-plugin/common/schema-age.h \
 	vswitchd-plugin/common/setting.h \
 	vswitchd-plugin/common/source-address.c \
 	vswitchd-plugin/common/source-address.h \

@@ -194,7 +194,6 @@ def cluster_converted():
             on(host, 'ovsdb-client', TIMEOUT, 'wait',
                 'unix:' + in_rundir(host, 'pvrdma-db.sock'), 'Pvrdma',
                 'connected')
-        NEW.run('h1', 'pvrdma-cluster', 'convert')
     check_converted()
 
 
@@ -308,7 +307,6 @@ def databases_opened():
         stop('', daemon)
     for daemon in 'ovsdb-server', 'ovs-vswitchd', 'ovs-pvrdmad':
         start('', daemon, NEW)
-    NEW.run('', 'pvrdma-ctl', 'init-local')
     check_converted()
     check_policy()
     changes = stored.differences(saved['switch'], stored.switch_rows(''))

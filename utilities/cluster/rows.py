@@ -18,6 +18,16 @@ def are_in(schema: str) -> bool:
         return file.read(5) == b'OVSDB'
 
 
+def parse_version(text: str) -> list[int]:
+    return [int(n) for n in text.split('.')]
+
+
+def version_of(file: str) -> list[int]:
+    """'file' is a schema, or a saved database."""
+    return parse_version(output(
+        'ovsdb-tool', 'db-version' if are_in(file) else 'schema-version', file))
+
+
 def select(file: str, table: str) -> list[Json]:
     query = ['Pvrdma', {'op': 'select', 'table': table, 'where': []}]
     answer = json.loads(output('ovsdb-tool', 'query', file, json.dumps(query)))
@@ -85,10 +95,13 @@ def delete_pods(file: str) -> Iterator[Json]:
             yield delete('Port_Gid', row)
 
 
-def prepare(file: str, directory: str, with_keys: bool) -> str:
-    """Returns a copy in 'directory' without what would mislead the agents."""
+def prepare(file: str, directory: str, with_keys: bool, schema: str) -> str:
+    """Returns a copy in 'directory' without what would mislead the agents,
+    converted if 'schema' is newer than its own."""
     copy = str(Path(directory, 'rows.db'))
     shutil.copyfile(file, copy)
+    if version_of(copy) < version_of(schema):
+        output('ovsdb-tool', 'convert', copy, schema)
     operations = [*renew_hosts(copy), *delete_pods(copy)]
 
     # Rows from a time without keys must open no port, not even until "init".

@@ -92,8 +92,8 @@ def replace_file(path: Path, data: bytes, mode: int = 0o644) -> None:
 
 
 def ensure_database(file: Path, schema: Path) -> None:
-    """Also replaces a file without a whole schema, as a full disk leaves it.
-    The agents and the plugin write all of a database's rows again."""
+    """Makes or converts the file.  Replaces one without a whole schema, as a
+    full disk leaves it: the agents and the plugin write all rows again."""
     if file.exists() and subprocess.run(
             ['ovsdb-tool', 'db-name', file], stdout=subprocess.DEVNULL,
             check=False).returncode == 1:
@@ -101,6 +101,8 @@ def ensure_database(file: Path, schema: Path) -> None:
         file.replace(file.with_suffix('.damaged'))
     if not file.exists():
         run('ovsdb-tool', 'create', file, schema)
+    elif run('ovsdb-tool', 'needs-conversion', file, schema).strip() == 'yes':
+        run('ovsdb-tool', 'convert', file, schema)
 
 
 def start_thread(work: Callable[[], object]) -> None:

@@ -10,7 +10,7 @@ import os
 import time
 from pathlib import Path
 
-from . import SCHEMAS, ensure_database, log, run
+from . import SCHEMAS, ensure_database, log
 from .agent import Agent, assign
 from .settings import KEY_FILES, KEYS, Settings, host_name
 
@@ -44,8 +44,6 @@ def run_ovsdb() -> None:
     await_end('ovsdb-server')
     OWNS_FILE.touch()
     ensure_database(FILE, SCHEMA)
-    if run('ovsdb-tool', 'needs-conversion', FILE, SCHEMA).strip() == 'yes':
-        run('ovsdb-tool', 'convert', FILE, SCHEMA)
     become('ovsdb-server', f'--remote=punix:{RUNDIR}/db.sock', str(FILE))
 
 

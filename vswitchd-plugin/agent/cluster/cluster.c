@@ -29,6 +29,7 @@
 #include "agent/util/ticket.h"
 #include "base/text.h"
 #include "common/heartbeat.h"
+#include "common/schema-age.h"
 #include "openvswitch/poll-loop.h"
 #include "openvswitch/vlog.h"
 #include "ovsdb-idl.h"
@@ -491,6 +492,10 @@ cluster_run(const struct host_config *hc)
     if (local_db_run(idl_remote, cluster_is_connected())) {
         drop_idl();             /* It may be asleep for long. */
         connect_to(hc);
+    }
+    if (!hc->has_remote && cluster_is_connected()
+        && ovsdb_idl_has_ever_connected(idl) && !schema_is_present(idl)) {
+        local_db_convert();
     }
     if (txn) {
         finish_txn();

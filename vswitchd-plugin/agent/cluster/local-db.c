@@ -6,10 +6,14 @@
 #include "agent/cluster/local-db.h"
 
 #include <errno.h>
+#include <spawn.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
+#include "agent/config/host-config.h"
+#include "agent/util/helper.h"
+#include "agent/util/programs.h"
 #include "daemon.h"
 #include "dirs.h"
 #include "jsonrpc.h"
@@ -28,6 +32,7 @@ VLOG_DEFINE_THIS_MODULE(pvrdma_local_db);
 
 static struct jsonrpc *rpc;     /* A request is under way, or NULL. */
 static long long int not_before;        /* Of the next request, msec. */
+static bool has_converted;      /* Or tried to, since the last request. */
 
 static bool
 is_local(const char *remote)
@@ -83,6 +88,7 @@ take_answer(void)
     if (!error && msg->type == JSONRPC_REPLY) {
         VLOG_INFO("the local ovsdb-server serves this host's database again");
         done = true;
+        has_converted = false;
     }
     jsonrpc_msg_destroy(msg);
     jsonrpc_close(rpc);
@@ -104,6 +110,32 @@ local_db_run(const char *remote, bool connected)
         ask();
     }
     return false;
+}
+
+/* Has the served database brought up to this release's schema, in the
+ * background.  The server replaces the file only by a whole new one. */
+void
+local_db_convert(void)
+{
+    if (has_converted || !host_config_has_own_database()) {
+        return;
+    }
+
+    char *argv[] = { programs_find_utility("pvrdma-ctl"), "--timeout=60",
+                     "init-local", NULL };
+    pid_t pid = 0;
+    int error = posix_spawn(&pid, argv[0], NULL, NULL, argv, environ);
+
+    if (error) {
+        VLOG_WARN("%s: %s, so this host's database keeps its older schema; "
+                  "run \"pvrdma-ctl init-local\"", argv[0],
+                  ovs_strerror(error));
+    } else {
+        VLOG_INFO("converting this host's database");
+        helper_release(pid);
+    }
+    has_converted = true;
+    free(argv[0]);
 }
 
 void

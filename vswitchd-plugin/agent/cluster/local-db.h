@@ -9,7 +9,8 @@
  *
  * "pvrdma-ctl init-local" makes its file and has it served; ovsdb-server
  * forgets it when it restarts, and then the agent asks for it again, by the
- * server's control socket.  It never makes a file.
+ * server's control socket.  It never makes a file.  If the served schema is
+ * older than the agent's, the agent has that command convert it.
  *
  * Place: agent/cluster/cluster.c calls it in each round.
  *
@@ -20,6 +21,7 @@
 #include <stdbool.h>
 
 bool local_db_run(const char *remote, bool connected);
+void local_db_convert(void);
 void local_db_wait(const char *remote, bool connected);
 void local_db_destroy(void);
 
