@@ -74,7 +74,6 @@ EXTRA_DIST += \
 	Documentation/intro/what-is-ovs-pvrdma.rst \
 	Documentation/ref/agents.rst \
 	Documentation/ref/limits.rst \
-	Documentation/ref/older-releases.rst \
 	Documentation/ref/verbs.rst \
 	Documentation/ref/versions.rst \
 	Documentation/ref/wire-format.rst \

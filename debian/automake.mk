@@ -15,6 +15,7 @@ EXTRA_DIST += \
 	debian/ovs-pvrdma.ovs-pvrdmad.service \
 	debian/ovs-pvrdma.postinst \
 	debian/ovs-pvrdma.postrm \
+	debian/ovs-pvrdma.preinst \
 	debian/ovs-pvrdma.prerm \
 	debian/ovs-pvrdma.pvrdma-cluster.service \
 	debian/ovs-pvrdma.pvrdma-metrics.service \

@@ -115,6 +115,7 @@ TESTSUITE_HELPERS = \
 	tests/system/agent/diagnosis.py \
 	tests/system/agent/doctor-qemu.py \
 	tests/system/agent/doctor.py \
+	tests/system/agent/outdated.py \
 	tests/system/agent/played-qemu.py \
 	tests/system/agent/founding.py \
 	tests/system/agent/released-state.py \

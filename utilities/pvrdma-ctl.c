@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "common/escape.h"
+#include "common/schema-age.h"
 #include "ctl/attach/attach.h"
 #include "ctl/base/deadline.h"
 #include "ctl/base/pvctl-options.h"
@@ -324,7 +325,7 @@ check_status(enum ovsdb_idl_txn_status status, const struct ovsdb_idl_txn *txn)
         }
         if (strstr(error, "unknown column") || strstr(error, "No table")) {
             ctl_fatal("%s: the database has an older schema (%s); "
-                      PVCTL_CONVERT_REMEDY, pvctl_options.db, error);
+                      SCHEMA_REMEDY, pvctl_options.db, error);
         }
         ctl_fatal("transaction error: %s", error);
     case TXN_UNCOMMITTED:
@@ -548,6 +549,17 @@ wait_for_realised_ports(struct ctl_command *commands, struct ovsdb_idl *idl)
     wait_for_hosts(idl, cfg);
 }
 
+/* A conversion begins with "init". */
+static void
+check_schema(const struct ovsdb_idl *idl, const struct ctl_command *commands,
+             size_t n)
+{
+    if (ovsdb_idl_has_ever_connected(idl) && schema_is_refused(idl)
+        && (n != 1 || strcmp(commands[0].syntax->name, "init") != 0)) {
+        ctl_fatal("%s: " SCHEMA_REFUSAL, pvctl_options.db);
+    }
+}
+
 static void
 run_all(const char *args, struct ctl_command *commands, size_t n)
 {
@@ -569,6 +581,7 @@ run_all(const char *args, struct ctl_command *commands, size_t n)
     for (;;) {
         run_idl(idl);
         if (seqno != ovsdb_idl_get_seqno(idl) || asks_again) {
+            check_schema(idl, commands, n);
             liveness_ask(idl, deadline_limit_ms(LIVENESS_ANSWER_MS));
             seqno = ovsdb_idl_get_seqno(idl);
             if (transact(args, commands, n, idl, &cfg)) {
@@ -651,7 +664,7 @@ main(int argc, char *argv[])
     vlog_set_levels_from_string_assert("reconnect:warn");
     /* A slow server is no fault of ours, nor the caller's. */
     vlog_set_levels_from_string_assert("timeval:console:err");
-    /* The commands that need a newer schema say so themselves. */
+    /* An older schema has a message of its own. */
     vlog_set_levels_from_string_assert("ovsdb_idl:console:err");
 
     register_commands();

@@ -323,6 +323,8 @@ libpvrdma_agent_a_SOURCES = \
 	vswitchd-plugin/agent/port/lease.h \
 	vswitchd-plugin/agent/port/mobility.c \
 	vswitchd-plugin/agent/port/mobility.h \
+	vswitchd-plugin/agent/port/outdated.c \
+	vswitchd-plugin/agent/port/outdated.h \
 	vswitchd-plugin/agent/port/pins.c \
 	vswitchd-plugin/agent/port/pins.h \
 	vswitchd-plugin/agent/port/port-memory.c \

@@ -311,7 +311,7 @@ attach_connect(struct attach *attach)
 
     struct port_msg_hello hello = {
         .magic = PORT_MSG_MAGIC,
-        .version_min = PORT_MSG_VERSION,
+        .version_min = PORT_MSG_VERSION_OLDEST,
         .version_max = PORT_MSG_VERSION_IDS,
     };
     prctl(PR_GET_NAME, hello.comm);

@@ -52,6 +52,7 @@
 #define PORT_MSG_VERSION 1              /* Every release speaks it. */
 #define PORT_MSG_VERSION_TRANSPORT 2    /* Adds port-msg-transport.h. */
 #define PORT_MSG_VERSION_FAULTS 3       /* Adds port-msg-faults.h. */
+#define PORT_MSG_VERSION_OLDEST 3       /* An earlier one is refused. */
 #define PORT_MSG_VERSION_IDS 4          /* Adds VM_PORT and PORT_VM_WAITS. */
 
 #define PORT_MSG_MAX_FDS 4

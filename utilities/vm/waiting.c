@@ -147,6 +147,9 @@ waiting_explain(int error)
     case EUSERS:
         return "it has as many sessions as it may have; end one, or raise "
                "options:max-sessions";
+    case EPROTONOSUPPORT:
+        return "the agent is of a release that is too old; restart "
+               "ovs-pvrdmad after its upgrade";
     case ECONNRESET:
         return "the agent refused the session; see the log of ovs-pvrdmad";
     case ENAMETOOLONG:

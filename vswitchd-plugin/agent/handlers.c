@@ -24,6 +24,7 @@
 #include "agent/connect/hca-relay.h"
 #include "agent/connect/marks.h"
 #include "agent/port/counters-page.h"
+#include "agent/port/outdated.h"
 #include "agent/port/pins.h"
 #include "agent/port/refusals.h"
 #include "agent/port/registry.h"
@@ -105,7 +106,7 @@ check_hello(const struct session *s, const struct port_msg_hello *msg,
         return EPROTO;
     }
     if (msg->version_min > PORT_MSG_VERSION_IDS
-        || msg->version_max < PORT_MSG_VERSION) {
+        || outdated_refuses_hello(s, msg)) {
         return EPROTONOSUPPORT;
     }
     int error = pidfd < 0 ? 0 : check_pidfd(pidfd, s->pid);

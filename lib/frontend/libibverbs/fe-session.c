@@ -151,6 +151,11 @@ explain(const struct fe_device *device, int error)
                  "one, or raise options:max-sessions of its Interface");
         return EAGAIN;          /* As at the limit of an rdma cgroup. */
 
+    case EPROTONOSUPPORT:
+        complain(dir, "the agent and this library are of releases that are "
+                 "too far apart: upgrade the older one");
+        return error;
+
     case EACCES:
         explain_denial(dir);
         return error;

@@ -15,6 +15,7 @@
 
 #include "common/expiry.h"
 #include "common/ovs-compat.h"
+#include "common/schema-age.h"
 #include "common/source-address.h"
 #include "common/value.h"
 #include "ctl/base/probe.h"
@@ -241,9 +242,11 @@ report_server(struct doctor *doctor, const char *server,
     if (probe_get_rows(&probes[0], 0)) {
         bool old = schema[0] && strverscmp(schema, pvrec_get_db_version()) < 0;
 
-        doctor_report(doctor, old ? DOCTOR_WARN : DOCTOR_OK, "database",
-                      PVCTL_CONVERT_REMEDY, "%s answers, with %sschema %s",
-                      server, old ? "the older " : "", schema);
+        doctor_report(doctor, !old ? DOCTOR_OK
+                      : schema_version_is_refused(schema) ? DOCTOR_FAIL
+                      : DOCTOR_WARN, "database", SCHEMA_REMEDY,
+                      "%s answers, with %sschema %s", server,
+                      old ? "the older " : "", schema);
     } else if (needs_keys || probes[0].error == EACCES) {
         doctor_report(doctor,
                       needs_keys && !doctor->keys_closed ? status

@@ -116,6 +116,20 @@ check_peers(struct doctor *doctor, const struct pvrec_port *port)
     }
 }
 
+static void
+check_agents(struct doctor *doctor, const struct ovsdb_idl *idl)
+{
+    const struct pvrec_host *host = NULL;
+
+    PVREC_HOST_FOR_EACH (host, idl) {
+        if (pvctl_host_is_outdated(host)) {
+            doctor_report(doctor, DOCTOR_FAIL, CHECK,
+                          PVCTL_OUTDATED_REMEDY STEP, PVCTL_OUTDATED_FMT,
+                          host->name);
+        }
+    }
+}
+
 static bool
 has_older_agent(const struct ovsdb_idl *idl)
 {
@@ -164,6 +178,7 @@ doctor_check_upgrade(struct doctor *doctor, const struct ovsdb_idl *idl)
 {
     const struct pvrec_port *port = NULL;
 
+    check_agents(doctor, idl);
     check_addresses(doctor, idl);
     PVREC_PORT_FOR_EACH_BYINDEX (port, pvctl_indexes.port) {
         if (is_asked_for(doctor, port->switch_, port->name)) {

@@ -171,7 +171,10 @@ older_agents_check(struct change *c)
     SSET_FOR_EACH (name, &c->new->hosts) {
         const struct pvrec_host *host = pvctl_host_find(name);
 
-        if (host) {
+        if (host && pvctl_host_is_outdated(host)) {
+            change_warn(c, PVCTL_OUTDATED_FMT ", and may ignore this change; "
+                        PVCTL_OUTDATED_REMEDY, name);
+        } else if (host) {
             check_host(c, host);
         }
     }

@@ -14,14 +14,13 @@
 
 #include "common/host-digest.h"
 #include "common/ovs-compat.h"
+#include "common/schema-age.h"
 #include "ctl/base/pvctl-options.h"
 #include "ctl/commands/define.h"
 #include "ctl/join/join-private.h"
 #include "openvswitch/dynamic-string.h"
 #include "timeval.h"
 #include "util.h"
-
-#define MIN_SCHEMA "1.2.0"      /* The first with central definitions. */
 
 /* In the order of "enum join_table". */
 static const char rows_query[] =
@@ -66,9 +65,8 @@ check_server(const char *server, const struct probe probes[2])
     int error = probes[0].error;
     const char *remedy;
 
-    if (!error && strverscmp(version, MIN_SCHEMA) < 0) {
-        return xasprintf("%s has schema %s, which cannot define a switch; "
-                         PVCTL_CONVERT_REMEDY, server, version);
+    if (!error && schema_version_is_refused(version)) {
+        return xasprintf("%s: " SCHEMA_REFUSAL, server);
     } else if (!error && !probes[1].error) {
         return (get_id(&probes[1])[0] ? NULL
                 : xasprintf("%s has a database that is not set up; run "
@@ -335,7 +333,7 @@ join_db_list_ports(const struct join_db *db, const char *host,
 /* --- The other hosts --- */
 
 /* Removes from 'late' each host whose agent has read the hosts that 'db' has,
- * or cannot tell: it is down, or is of release 0.3.0 or older. */
+ * or cannot tell, since it is down. */
 static void
 ask_others(const struct join_db *db, struct sset *late)
 {

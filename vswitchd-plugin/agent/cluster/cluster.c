@@ -368,7 +368,8 @@ fill_txn(const struct host_config *hc, bool alive)
 static bool
 may_write(void)
 {
-    return cluster_is_connected() && cluster_is_complete();
+    return cluster_is_connected() && cluster_is_complete()
+           && !schema_is_refused(idl);
 }
 
 static void
@@ -472,6 +473,20 @@ distrust_server(void)
     unproven = host_claim_is_ours();
 }
 
+static void
+check_schema(const struct host_config *hc)
+{
+    if (!cluster_is_connected() || !ovsdb_idl_has_ever_connected(idl)) {
+        return;
+    }
+    if (!hc->has_remote && !schema_is_present(idl)) {
+        local_db_convert();
+    }
+    if (schema_is_refused(idl)) {
+        set_problem(xasprintf("%s: " SCHEMA_REFUSAL, idl_remote));
+    }
+}
+
 /* Reads and writes what there is to.  Only to be called when this host's ports
  * are known: those that are not there lose their rows.  Returns true if what
  * is known of other hosts has changed. */
@@ -493,10 +508,7 @@ cluster_run(const struct host_config *hc)
         drop_idl();             /* It may be asleep for long. */
         connect_to(hc);
     }
-    if (!hc->has_remote && cluster_is_connected()
-        && ovsdb_idl_has_ever_connected(idl) && !schema_is_present(idl)) {
-        local_db_convert();
-    }
+    check_schema(hc);
     if (txn) {
         finish_txn();
     }

@@ -127,6 +127,15 @@ load(const struct json *json, void (*adopt)(const struct gateway *))
     }
 }
 
+/* The packages refuse to install while there is such a file. */
+static bool
+is_outdated(const struct json *json)
+{
+    uint32_t version = 0;
+
+    return far_get_number(json, "version", 1, &version) && version;
+}
+
 /* Calls 'adopt' with the members that a file has. */
 void
 gateway_files_load_all(void (*adopt)(const struct gateway *))
@@ -138,7 +147,12 @@ gateway_files_load_all(void (*adopt)(const struct gateway *))
         for (size_t i = 0; i < files.gl_pathc; i++) {
             struct json *json = json_from_file(files.gl_pathv[i]);
 
-            if (json->type == JSON_OBJECT) {
+            if (json->type == JSON_OBJECT && is_outdated(json)) {
+                VLOG_WARN("%s: that gateway is of release 0.7.0, and is not "
+                          "adopted; its guest must connect again",
+                          files.gl_pathv[i]);
+                unlink(files.gl_pathv[i]);
+            } else if (json->type == JSON_OBJECT) {
                 load(json, adopt);
             }
             json_destroy(json);

@@ -469,6 +469,17 @@ peers_refresh_reachability(void)
 
 /* Who is it? */
 
+#define OUTDATED "its agent is of release 0.6.0 or earlier; upgrade that host"
+
+static bool
+is_outdated(const struct json *hello)
+{
+    uint32_t level = 0;
+
+    return peer_link_parse_hello(hello)
+           && !(far_get_number(hello, "level", UINT32_MAX, &level) && level);
+}
+
 /* 'link' has said that it is 'name'.  Returns false if it has to go. */
 static bool
 handle_hello(struct peer_link *link, const struct json *params,
@@ -501,6 +512,10 @@ handle_hello(struct peer_link *link, const struct json *params,
                      : "its certificate is for ",
                      !strcmp(name, own_name) ? ""
                      : known ? known->name : cn ? cn : "nobody");
+        return false;
+    }
+    if (is_outdated(params)) {
+        VLOG_WARN_RL(&rl, "host %s is refused: " OUTDATED, name);
         return false;
     }
     link->greeted = true;
@@ -599,6 +614,8 @@ peer_receive(struct peer *peer)
             if (handle_hello(link, params, peer)) {
                 peer_link_greet(link, own_name);
                 peer->greeted = true;
+            } else if (is_outdated(params)) {
+                why = OUTDATED;
             } else {
                 why = "the agent at its address has another name, certificate "
                       "or version";
@@ -912,7 +929,7 @@ peers_report(struct json *array)
         if (peer->why) {
             json_object_put_string(json, "reason", peer->why);
         }
-        if (peer->why && peer->target) {
+        if (peer->why && peer->target && strcmp(peer->why, OUTDATED) != 0) {
             json_object_put_format(json, "remedy", "check that its "
                                    "ovs-pvrdmad runs, that no firewall blocks "
                                    "%s, and that %s; its pvrdma/show and log "

@@ -17,6 +17,7 @@
 #include "agent/config/complaints.h"
 #include "agent/config/ovs-view.h"
 #include "agent/config/vm-user.h"
+#include "agent/port/outdated.h"
 #include "agent/port/port-memory.h"
 #include "agent/port/port-socket.h"
 #include "agent/port/session.h"
@@ -536,7 +537,7 @@ port_update_state(struct port *port, const struct path_host *host)
 
 /* Adds "warning" to 'object' if there are complaints about 'port' or its
  * separation, if its new connections are held, if its rate limit does not
- * hold, or if a setting was undone. */
+ * hold, if an endpoint is too old, or if a setting was undone. */
 void
 port_put_warning(const struct port *port, struct json *object)
 {
@@ -551,6 +552,7 @@ port_put_warning(const struct port *port, struct json *object)
         }
     }
     rate_limit_put_warning(port, &ds);
+    outdated_put_warning(port, &ds);
     undone_put_warning(port->bridge, port->name, &ds);
     if (ds.length) {
         json_object_put_string(object, "warning", ds_cstr(&ds));

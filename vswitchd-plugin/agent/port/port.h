@@ -150,6 +150,8 @@ struct port {
     struct port_failures failures;
     uint64_t n_retransmissions; /* Of TCP, on its streams to other hosts. */
     uint64_t n_replaced;        /* Such streams that got a successor. */
+    char outdated[160];         /* The last refusal of port/outdated.h... */
+    long long int outdated_until;       /* ...and until when it is shown. */
     uint64_t reported_activity; /* See report_port_changes(). */
 };
 
