@@ -79,9 +79,7 @@ attach_down(struct attach *attach)
     close(attach->fd);
     attach->fd = -1;
     attach->state = ATTACH_DOWN;
-    attach->vm_agreed = attach->vm_state_due = false;
-    attach->marks_agreed = attach->direct_agreed = false;
-    attach->lookup_agreed = attach->roce_agreed = false;
+    attach->vm_state_due = attach->direct_agreed = false;
     while (!list_is_empty(&attach->output)) {
         free_packet(LIST_ELEMENT(attach->output.next, struct attach_packet,
                                  node));
@@ -230,29 +228,6 @@ attach_request(struct attach *attach, struct port_msg_hdr *hdr,
     list_push_back(&attach->requests, &rq->node);
     port_msg_init(hdr, type, size, rq->xid);
     hdr->flags = flags;
-    if (type == PORT_MSG_HELLO) {
-        hdr->flags |= PORT_HELLO_MARKS | PORT_HELLO_LOOKUP | PORT_HELLO_RATE
-                      | PORT_HELLO_SMALL;
-    }
-    if (type == PORT_MSG_HELLO && attach->can_hca) {
-        hdr->flags |= PORT_HELLO_HCA;
-    }
-    if (type == PORT_MSG_HELLO && attach->can_roce) {
-        hdr->flags |= PORT_HELLO_ROCE | PORT_HELLO_ROCE_EXT;
-    }
-    if (type == PORT_MSG_HELLO && attach->can_direct) {
-        hdr->flags |= PORT_HELLO_DIRECT;
-    }
-    if (type == PORT_MSG_HELLO && attach->makes_sockets) {
-        hdr->flags |= PORT_HELLO_SOCKETS;
-    }
-    if (type == PORT_MSG_HELLO && attach->is_vm) {
-        hdr->flags |= PORT_HELLO_VM | PORT_HELLO_SETTINGS | PORT_HELLO_LEAVE
-                      | PORT_HELLO_DETAIL | PORT_HELLO_DHCP;
-    }
-    if (type == PORT_MSG_HELLO && attach->was_up) {
-        hdr->flags |= PORT_HELLO_RESUMES;
-    }
     attach_send(attach, hdr, size, fd);
 }
 
@@ -270,6 +245,17 @@ attach_open_pidfd(int *fdp)
         *fdp = high_fd_create(SYS_pidfd_open, getpid(), 0, 0);
     }
     return *fdp >= 0 || errno == ENOSYS || errno == EPERM ? 0 : errno;
+}
+
+static uint16_t
+get_hello_flags(const struct attach *attach)
+{
+    return PORT_HELLO_OF_ALL | (attach->can_hca ? PORT_HELLO_HCA : 0)
+           | (attach->can_roce ? PORT_HELLO_ROCE | PORT_HELLO_OF_ROCE : 0)
+           | (attach->can_direct ? PORT_HELLO_DIRECT : 0)
+           | (attach->makes_sockets ? PORT_HELLO_SOCKETS : 0)
+           | (attach->is_vm ? PORT_HELLO_VM | PORT_HELLO_OF_VM : 0)
+           | (attach->was_up ? PORT_HELLO_RESUMES : 0);
 }
 
 /* Connects to the agent and says hello; the rest happens in attach_run().
@@ -310,6 +296,7 @@ attach_connect(struct attach *attach)
     }
 
     struct port_msg_hello hello = {
+        .hdr.flags = get_hello_flags(attach),
         .magic = PORT_MSG_MAGIC,
         .version_min = PORT_MSG_VERSION_OLDEST,
         .version_max = PORT_MSG_VERSION_IDS,
@@ -349,14 +336,15 @@ attach_is_backlogged(const struct attach *attach)
 }
 
 /* Asks for the MAC of the port that has 'gid'; if there is one, the answer
- * goes to ops->neighbour.  The question is dropped if the agent is away, too
- * old or behind: a guest repeats it, and must not fill the queue. */
+ * goes to ops->neighbour.  The question is dropped if the agent is away or
+ * behind: a guest repeats it, and must not fill the queue. */
 void
 attach_ask_neighbour(struct attach *attach, const uint8_t gid[16])
 {
     struct port_msg_neighbour msg = { .reserved = { 0 } };
 
-    if (attach->vm_agreed && !attach_wants_write(attach)) {
+    if (attach->is_vm && attach_is_greeted(attach)
+        && !attach_wants_write(attach)) {
         memcpy(msg.gid, gid, sizeof msg.gid);
         attach_notify(attach, &msg.hdr, PORT_MSG_NEIGHBOUR, sizeof msg);
     }
@@ -393,7 +381,7 @@ attach_report_vm(struct attach *attach, uint32_t device_version,
                                           .presence = state->presence };
     snprintf(state->problem, sizeof state->problem, "%s",
              problem ? problem : "");
-    attach->vm_state_due = attach->vm_agreed;
+    attach->vm_state_due = attach->is_vm && attach_is_greeted(attach);
     send_vm_state(attach);
 }
 
@@ -436,7 +424,7 @@ attach_listen(struct attach *attach, const uint8_t own[PORT_CM_ID_SIZE],
 }
 
 /* Asks what the switch knows of 'gid'; the answer goes to ops->answered with
- * 'cookie'.  Only with 'lookup_agreed'. */
+ * 'cookie'. */
 void
 attach_look_up(struct attach *attach, const uint8_t gid[16], uintptr_t cookie)
 {
@@ -521,18 +509,9 @@ handle_reply(struct attach *attach, const struct port_msg_hdr *hdr,
         attach->state = ATTACH_ATTRS;
 
         const struct port_msg_hello_reply *hello = (const void *) hdr;
-        attach->transport_agreed = hello->version
-                                   >= PORT_MSG_VERSION_TRANSPORT;
-        attach->faults_agreed = hello->version >= PORT_MSG_VERSION_FAULTS;
         attach->ids_agreed = hello->version >= PORT_MSG_VERSION_IDS;
-        attach->marks_agreed = hdr->flags & PORT_HELLO_MARKS;
-        attach->roce_agreed = attach->can_roce && hdr->flags & PORT_HELLO_ROCE;
-        attach->roce_extended = hdr->flags & PORT_HELLO_ROCE_EXT;
-        attach->lookup_agreed = hdr->flags & PORT_HELLO_LOOKUP;
-        attach->vm_agreed = attach->is_vm && hdr->flags & PORT_HELLO_VM;
-        attach->leave_agreed = attach->is_vm && hdr->flags & PORT_HELLO_LEAVE;
         attach->vm_detail[0] = '\0';
-        attach->vm_state_due = attach->vm_agreed;
+        attach->vm_state_due = attach->is_vm;
         send_vm_state(attach);
         attach->ops->hello(attach->aux, (const void *) hdr, fds);
         attach_request(attach, &attrs.hdr, PORT_MSG_ATTRS, sizeof attrs, -1,
@@ -637,9 +616,7 @@ handle_packet(struct attach *attach, const struct port_msg_hdr *hdr,
         attach->ops->cm(attach->aux, (const void *) hdr);
         break;
     case PORT_MSG_MARKS:
-        if (attach->marks_agreed) {
-            attach->ops->marks(attach->aux, (const void *) hdr);
-        }
+        attach->ops->marks(attach->aux, (const void *) hdr);
         break;
     case PORT_MSG_DIRECT_GROUP:
     case PORT_MSG_DIRECT_SHARE:
@@ -655,17 +632,17 @@ handle_packet(struct attach *attach, const struct port_msg_hdr *hdr,
         attach->ops->rate(attach->aux, (const void *) hdr, fds[0]);
         break;
     case PORT_MSG_ROCE_LINK:
-        if (attach->roce_agreed) {
+        if (attach->can_roce) {
             attach->ops->roce_link(attach->aux, (const void *) hdr);
         }
         break;
     case PORT_MSG_NEIGHBOUR:
-        if (attach->vm_agreed) {
+        if (attach->is_vm) {
             attach->ops->neighbour(attach->aux, (const void *) hdr);
         }
         break;
     case PORT_MSG_VM_LEAVE:
-        if (attach->leave_agreed) {
+        if (attach->is_vm) {
             attach->ops->vm_leave(attach->aux, (const void *) hdr);
         }
         break;
@@ -675,12 +652,12 @@ handle_packet(struct attach *attach, const struct port_msg_hdr *hdr,
         memcpy(attach->vm_detail, hdr + 1, sizeof attach->vm_detail - 1);
         break;
     case PORT_MSG_VM_SETTINGS:
-        if (attach->vm_agreed) {
+        if (attach->is_vm) {
             attach->ops->vm_settings(attach->aux, (const void *) hdr);
         }
         break;
     case PORT_MSG_VM_DHCP:
-        if (attach->vm_agreed) {
+        if (attach->is_vm) {
             attach->ops->vm_dhcp(attach->aux, (const void *) hdr);
         }
         break;

@@ -83,8 +83,6 @@ struct attach_ops {
     void (*answered)(void *aux, uintptr_t cookie, int error);
 
     void (*cm)(void *aux, const struct port_msg_cm *);
-
-    /* Called only with 'marks_agreed'. */
     void (*marks)(void *aux, const struct port_msg_marks *);
 
     /* Answer to attach_ask_neighbour(); called only with 'is_vm'. */
@@ -125,16 +123,10 @@ struct attach {
     bool can_hca;               /* Said in HELLO.  The owner sets it before
                                  * attach_connect(). */
     bool can_direct;            /* As 'can_hca', for direct copies. */
-    bool direct_agreed;         /* This agent knows direct copies. */
+    bool direct_agreed;         /* This agent has sent a message on those. */
     bool makes_sockets;         /* As 'can_hca', for direct streams. */
     bool can_roce;              /* As 'can_hca', for path roce. */
-    bool roce_agreed;           /* This agent knows path roce. */
-    bool roce_extended;         /* It has also set PORT_HELLO_ROCE_EXT. */
     bool was_up;                /* Said in HELLO, too: it has been UP. */
-    bool marks_agreed;          /* This agent knows execution marks. */
-    bool transport_agreed;      /* It speaks PORT_MSG_VERSION_TRANSPORT. */
-    bool faults_agreed;         /* It speaks PORT_MSG_VERSION_FAULTS. */
-    bool lookup_agreed;         /* This agent knows CM_LOOKUP. */
     int refused;                /* Errno value with which the agent answered
                                  * the last HELLO; 0: it did not refuse;
                                  * ATTACH_NO_ROOM. */
@@ -144,8 +136,6 @@ struct attach {
     /* The device of a VM. */
     bool is_vm;                 /* Said in HELLO.  The owner sets it before
                                  * attach_connect(). */
-    bool vm_agreed;             /* This agent takes a VM's messages. */
-    bool leave_agreed;          /* VM_LEAVE too. */
     bool ids_agreed;            /* It speaks PORT_MSG_VERSION_IDS. */
     uint64_t port_id;           /* Of VM_PORT; 0: any port will do.  The owner
                                  * may set it before attach_connect(). */
@@ -157,6 +147,13 @@ struct attach {
     uint8_t vm_flags;           /* Of that report's header. */
     char vm_detail[PORT_VM_DETAIL_SIZE];        /* The latest VM_DETAIL. */
 };
+
+/* Has the agent answered HELLO? */
+static inline bool
+attach_is_greeted(const struct attach *attach)
+{
+    return attach->state >= ATTACH_ATTRS;
+}
 
 int attach_init(struct attach *, const char *port_dir,
                 const struct attach_ops *, void *aux);

@@ -75,15 +75,13 @@ ask(const struct query *q, enum port_msg_type type, void *reply, size_t size)
     return error ? error : receive_reply(q, type, reply, size);
 }
 
-/* Begins the session and stores whether the agent knows TRAFFIC in
- * '*has_trafficp'. */
 static int
-greet(const struct query *q, bool *has_trafficp)
+greet(const struct query *q)
 {
     struct port_msg_hello hello = {
         .magic = PORT_MSG_MAGIC,
-        .version_min = PORT_MSG_VERSION,
-        .version_max = PORT_MSG_VERSION,
+        .version_min = PORT_MSG_VERSION_OLDEST,
+        .version_max = PORT_MSG_VERSION_IDS,
     };
     struct port_msg_hello_reply reply = { 0 };
     int pidfd = -1;
@@ -102,7 +100,6 @@ greet(const struct query *q, bool *has_trafficp)
     if (!error) {
         error = receive_reply(q, PORT_MSG_HELLO, &reply, sizeof reply);
     }
-    *has_trafficp = reply.hdr.flags & PORT_HELLO_TRAFFIC;
     return error;
 }
 
@@ -125,11 +122,11 @@ snapshot_take(const char *port_dir, struct snapshot *s)
     }
 
     int error = (connect(q.fd, (struct sockaddr *) &un, sizeof un) ? errno
-                 : greet(&q, &s->has_traffic));
+                 : greet(&q));
     if (!error) {
         error = ask(&q, PORT_MSG_ATTRS, &s->attrs, sizeof s->attrs);
     }
-    if (!error && s->has_traffic) {
+    if (!error) {
         error = ask(&q, PORT_MSG_TRAFFIC, &s->traffic, sizeof s->traffic);
     }
     close(q.fd);

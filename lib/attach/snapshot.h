@@ -16,14 +16,11 @@
  *
  * Trust: as in attach.h. */
 
-#include <stdbool.h>
-
 #include "wire/port-msg.h"
 
 struct snapshot {
     struct port_msg_attrs_reply attrs;      /* Names are terminated. */
-    bool has_traffic;                       /* False with an older agent. */
-    struct port_msg_traffic_reply traffic;  /* Zeros unless 'has_traffic'. */
+    struct port_msg_traffic_reply traffic;
 };
 
 int snapshot_take(const char *port_dir, struct snapshot *);

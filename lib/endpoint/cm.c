@@ -194,7 +194,7 @@ cm_look_up(struct device *device, const uint8_t gid[16])
         return EIO;
     }
     pthread_mutex_lock(&device->mutex);
-    if (device->attach.state == ATTACH_UP && device->attach.lookup_agreed) {
+    if (device->attach.state == ATTACH_UP) {
         answer_expect(device, &answer);
         attach_look_up(&device->attach, gid, answer.cookie);
         session_sent(device);

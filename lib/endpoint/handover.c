@@ -108,8 +108,7 @@ handover_ask(struct device *device, enum port_vm_step step, uint64_t image)
     pthread_mutex_lock(&device->mutex);
     bool has_agent = device->attach.state == ATTACH_UP && !device->down;
     int error = shadow_is_native(device) ? PORT_VM_NATIVE
-                : !has_agent ? PORT_VM_NO_AGENT
-                : !device->attach.leave_agreed ? PORT_VM_OLD_AGENT : 0;
+                : !has_agent ? PORT_VM_NO_AGENT : 0;
     if (error) {
         device->attach.vm_detail[0] = '\0';
     } else {

@@ -18,9 +18,7 @@ roce_session_greeted(struct device *device)
     LIST_FOR_EACH (const struct channel, channel, node, &device->channels) {
         struct port_msg_hdr msg;
 
-        if (channel->is_tap && device->attach.roce_agreed
-            && (!channel->has_vnet_hdr || device->attach.roce_extended)
-            && channel->lanes[0]->stream.fd >= 0) {
+        if (channel->is_tap && channel->lanes[0]->stream.fd >= 0) {
             attach_notify_fd(&device->attach, &msg, PORT_MSG_ROCE_TAP,
                              sizeof msg, channel->lanes[0]->stream.fd);
         }
@@ -66,7 +64,8 @@ roce_session_report_denied(struct device *device, const uint8_t gid[16])
 
     memcpy(msg.gid, gid, sizeof msg.gid);
     pthread_mutex_lock(&device->mutex);
-    if (device->attach.roce_agreed && !attach_wants_write(&device->attach)) {
+    if (attach_is_greeted(&device->attach)
+        && !attach_wants_write(&device->attach)) {
         attach_notify(&device->attach, &msg.hdr, PORT_MSG_ROCE_DENIED,
                       sizeof msg);
         session_sent(device);

@@ -60,18 +60,13 @@ handle_hello(void *device_, const struct port_msg_hello_reply *reply,
              const int fds[2])
 {
     struct device *device = device_;
-    size_t size = device->attach.marks_agreed
-                  ? counters_size_with_marks(reply->counters_rows)
-                  : counters_size(reply->counters_rows);
+    size_t size = counters_size_with_marks(reply->counters_rows);
     void *p = mmap(NULL, size, PROT_READ | PROT_WRITE, MAP_SHARED, fds[0],
                    0);
 
     close(fds[0]);
     device->session = reply->session;
     roce_session_greeted(device);
-    if (!(reply->hdr.flags & PORT_HELLO_RATE)) {
-        pacer_lift(device);     /* This agent would never lift it. */
-    }
     shadow_pins_open(device, fds[1], reply->pins_slot);
     if (p == MAP_FAILED) {
         device_log(device, "no counters: mmap: %s", strerror(errno));

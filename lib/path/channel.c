@@ -865,7 +865,7 @@ channel_get_resume_flags(const struct channel *channel)
 void
 channel_show_streams(struct device *device, const struct channel *channel)
 {
-    if (!channel->id || !channel->stream || !device->attach.faults_agreed) {
+    if (!channel->id || !channel->stream) {
         return;
     }
     for (int i = 0; i < PORT_CHANNEL_MAX_LANES; i++) {

@@ -46,7 +46,7 @@ report(struct qp *qp, const struct lane *lane)
     uint64_t mark = atomic_load_explicit(qp->mark, memory_order_relaxed);
 
     if (mark_qpn(mark) == qp->qpn && !qp->resp.mark_reported
-        && device->attach.marks_agreed && !device->down
+        && attach_is_greeted(&device->attach) && !device->down
         && !qp_has_packets(qp)
         && lane->stream.fd >= 0 && lane->owner && lane->owner->id) {
         struct port_msg_marks msg = {

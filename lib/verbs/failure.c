@@ -73,8 +73,7 @@ failure_tell_agent(struct device *device)
     struct port_msg_hdr msg;
 
     if (atomic_load_explicit(&device->failure_due, memory_order_relaxed)
-        && attach->state == ATTACH_UP && attach->faults_agreed
-        && !attach_wants_write(attach)) {
+        && attach->state == ATTACH_UP && !attach_wants_write(attach)) {
         atomic_store(&device->failure_due, false);
         attach_notify(attach, &msg, PORT_MSG_FAILED, sizeof msg);
     }

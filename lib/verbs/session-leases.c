@@ -305,8 +305,7 @@ session_mark(struct device *device, const struct counters_row *row)
 {
     struct counters_head *counters = atomic_load(&device->counters);
 
-    if (row == &device->spare_row
-        || device->counters_size < counters_size_with_marks(device->n_rows)) {
+    if (row == &device->spare_row) {
         return &device->spare_mark;
     }
     size_t offset = (const char *) row - (char *) counters;

@@ -99,8 +99,7 @@ _Static_assert(sizeof(struct chan_dir) % 4096 == 0, "whole pages");
 #define CHAN_SHM_SIZE (sizeof(struct chan_shm))
 
 /* The same where each direction ends after a small pool.  That holds two
- * segments, so that one fits wherever the last has ended.  It is only for
- * endpoints with PORT_HELLO_SMALL. */
+ * segments, so that one fits wherever the last has ended. */
 #define CHAN_SMALL_POOL_SIZE (1u << 17)
 #define CHAN_SMALL_SHM_SIZE \
     (2 * (offsetof(struct chan_dir, pool) + CHAN_SMALL_POOL_SIZE))

@@ -19,8 +19,7 @@
  *     2048   struct counters_memory
  *     3200   struct failures (failures.h)
  *     4096   struct counters_row    x n_rows, 64 bytes each
- *     then   execution marks        x n_rows, 8 bytes each (marks.h), if the
- *                                   agent's HELLO has PORT_HELLO_MARKS
+ *     then   execution marks        x n_rows, 8 bytes each (marks.h)
  *
  * Row r of a QP follows from its lease: row + (qpn - first).
  *
@@ -106,8 +105,7 @@ counters_roce(struct counters_head *head)
     return (_Atomic uint64_t *) (void *) ((char *) head + COUNTERS_ROCE_OFS);
 }
 
-/* The lane whose first message has waited longest for its QP.  A library
- * before 0.7.0 leaves zeros. */
+/* The lane whose first message has waited longest for its QP. */
 #define COUNTERS_BLOCKAGE_OFS 2016
 struct counters_blockage {
     _Atomic uint32_t seconds;   /* Of the wait so far; 0: there is none. */
@@ -148,8 +146,7 @@ enum counters_not_direct {
     N_NOT_DIRECT
 };
 
-/* The state of a session's registered memory.  A library that does not know it
- * leaves zeros. */
+/* The state of a session's registered memory. */
 #define COUNTERS_MEMORY_OFS 2048
 #define COUNTERS_N_DIRECT 16
 struct counters_memory {

@@ -27,10 +27,6 @@
  *
  * 'binding' is the requester's binding number (chan-msg.h), or 0.
  *
- * An endpoint that knows marks sets PORT_HELLO_MARKS in its HELLO.  An agent
- * that knows them sets the flag in its reply.  Neither side sends MARKS unless
- * both flags were set.
- *
  * Trust: a mark is the responder's claim, as an acknowledgement is, and the
  * requester checks it in the same way. */
 

@@ -48,8 +48,7 @@
  * guest does not tell its device what it listens for. */
 #define CM_SERVICE_ANY UINT32_MAX
 
-/* What a session does with a service.  Agents up to 0.2.0 take PORT_CM_BOUND
- * for PORT_CM_LISTENING. */
+/* What a session does with a service. */
 enum port_cm_use {
     PORT_CM_UNUSED = 0,
     PORT_CM_LISTENING = 1,
@@ -63,10 +62,9 @@ struct port_msg_cm_listen {     /* The reply is a bare header. */
     uint32_t on;                /* enum port_cm_use. */
 };
 
-/* Only if both HELLOs have PORT_HELLO_LOOKUP.  The reply is a bare header with
- * EEXIST if 'gid' is a port's, EREMOTE if the session's port is in native mode
- * and admits it, and otherwise ENOENT, or ENOBUFS if the agent is too new to
- * tell. */
+/* The reply is a bare header with EEXIST if 'gid' is a port's, EREMOTE if the
+ * session's port is in native mode and admits it, and otherwise ENOENT, or
+ * ENOBUFS if the agent has started too recently to tell. */
 struct port_msg_cm_lookup {
     struct port_msg_hdr hdr;
     uint8_t gid[16];

@@ -7,8 +7,6 @@
 /* What an endpoint and its agent tell each other of faults.
  * =========================================================
  *
- * Both ends must have agreed on PORT_MSG_VERSION_FAULTS.
- *
  * FAILED, from the endpoint, is a bare header: failures.h has new entries.
  *
  * HELD_STREAM, from the endpoint, has the form of STREAM.  It gives a new
@@ -26,8 +24,7 @@
  * from the peer for 'patience_ms'.  A new agent starts with 0.
  *
  * With PORT_HOST_BUSY in 'hdr.flags' the successors of the channel's broken
- * streams wait in the agents' queues, and the time for them starts again.  An
- * older endpoint sees only an unchanged 'patience_ms'. */
+ * streams wait in the agents' queues, and the time for them starts again. */
 #define PORT_HOST_BUSY 1
 struct port_msg_host_lost {
     struct port_msg_hdr hdr;

@@ -8,8 +8,7 @@
  * =========================================
  *
  * An endpoint that can speak RoCEv2 on a tap sets PORT_HELLO_ROCE in its
- * HELLO, and an agent that knows the path repeats the flag.  Neither side
- * sends one of these notices unless both flags were set.
+ * HELLO.  Only such a session has these notices.
  *
  *     endpoint                                     agent
  *        | <------------------------------ ROCE_LINK |
@@ -23,10 +22,6 @@
  * descriptor does not block, and carries an untagged Ethernet frame for each
  * read or write.  Its 'size' is the tap's MTU.  The channel is resumed and
  * revoked as any other.
- *
- * With PORT_HELLO_ROCE_EXT a side knows the 'service_level' and 'flags' of
- * ROCE_LINK, and taps with virtio-net headers.  Neither side passes such a tap
- * unless both have set that flag.
  *
  * Trust: the holder of a tap can send any frame, so the agent gives it only to
  * a VM's device that runs as the VMs' user.  That device enforces

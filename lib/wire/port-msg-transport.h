@@ -24,8 +24,6 @@
  *
  * An endpoint repeats CARRIES to a new agent, and ends all other attempts.
  *
- * Both ends must have agreed on PORT_MSG_VERSION_TRANSPORT.
- *
  * Trust: as port-msg-hca.h.  The agents fill in GIDs and LIDs themselves. */
 
 #include <errno.h>

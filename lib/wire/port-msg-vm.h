@@ -7,9 +7,8 @@
 /* Messages of a VM's device on the port socket.
  * =============================================
  *
- * The device of a virtual machine sets PORT_HELLO_VM in its HELLO.  An agent
- * that knows these messages sets the same flag in its reply.  Neither side
- * sends one of them unless both flags were set.  All are notices.
+ * The device of a virtual machine sets PORT_HELLO_VM in its HELLO.  Only such
+ * a session has these messages.  All are notices.
  *
  *     endpoint                                     agent
  *        | VM_STATE -------------------------------> |
@@ -30,7 +29,7 @@
 #define PORT_VM_DETAIL_SIZE 512         /* With the final null. */
 
 enum port_vm_presence {
-    PORT_VM_UNKNOWN,            /* An older device, or a frozen one. */
+    PORT_VM_UNKNOWN,            /* The device is frozen. */
     PORT_VM_ABSENT,             /* No guest has used the device yet. */
     PORT_VM_RUNS,
     PORT_VM_WAITS,              /* As ABSENT, but the device has a QEMU. */
@@ -38,7 +37,7 @@ enum port_vm_presence {
 
 /* How an idle device learns of a doorbell. */
 enum port_vm_waking {
-    PORT_VM_WAKING_UNKNOWN,     /* An older device, or one without QEMU. */
+    PORT_VM_WAKING_UNKNOWN,     /* The device has no QEMU. */
     PORT_VM_BY_TRAP,
     PORT_VM_BY_POLLING,
     PORT_VM_BY_FAULT,
@@ -63,8 +62,7 @@ port_vm_process_name(enum port_vm_process process)
 }
 
 /* VM_STATE.  Replaces what the session reported before.  The header's flags
- * have an enum port_vm_waking and PORT_VM_LACKS() of each dead process.  Older
- * agents do not read those. */
+ * have an enum port_vm_waking and PORT_VM_LACKS() of each dead process. */
 struct port_msg_vm_state {
     struct port_msg_hdr hdr;
     uint32_t device_version;    /* PVRDMA device version; 0: not known. */
@@ -94,17 +92,16 @@ struct port_msg_vm_port {
     uint64_t former_id;         /* 0: none. */
 };
 
-/* VM_SETTINGS.  Precedes each reply to ATTRS, if the device has set
- * PORT_HELLO_SETTINGS too.  0 means that the port has no such option. */
+/* VM_SETTINGS.  Precedes each reply to ATTRS.  0 means that the port has no
+ * such option. */
 struct port_msg_vm_settings {
     struct port_msg_hdr hdr;
     uint32_t doorbells;         /* enum doorbells, of wire/doorbells.h. */
     uint32_t max_pause_us;
 };
 
-/* VM_DHCP.  Precedes the first reply to ATTRS, and comes again at each change,
- * if the device has set PORT_HELLO_DHCP too.  All zeros: the port has no
- * DHCP. */
+/* VM_DHCP.  Precedes the first reply to ATTRS, and comes again at each change.
+ * All zeros: the port has no DHCP. */
 struct port_msg_vm_dhcp {
     struct port_msg_hdr hdr;
     uint32_t address;           /* The guest's, IPv4, in network order. */
@@ -112,7 +109,7 @@ struct port_msg_vm_dhcp {
     uint16_t mtu;               /* Of the switch's roce uplink; 0: none. */
 };
 
-/* The questions of VM_LEAVE.  Only if both HELLOs have PORT_HELLO_LEAVE. */
+/* The questions of VM_LEAVE. */
 enum port_vm_step {
     /* The device is to go on in another session.  The agent ends the session's
      * wishes and takes no new ones.  Both ends of each binding get BOUND with
@@ -169,8 +166,7 @@ struct port_msg_vm_leave {
     uint64_t image;             /* A random number for each saved state. */
 };
 
-/* VM_DETAIL.  Precedes each answer to VM_LEAVE, if the device has set
- * PORT_HELLO_DETAIL too. */
+/* VM_DETAIL.  Precedes each answer to VM_LEAVE. */
 struct port_msg_vm_detail {
     struct port_msg_hdr hdr;
     char text[PORT_VM_DETAIL_SIZE];     /* Names the QP, peer or host that

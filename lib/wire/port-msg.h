@@ -49,9 +49,6 @@
 #include <stdint.h>
 
 #define PORT_MSG_MAGIC 0x50565244u      /* "PVRD" */
-#define PORT_MSG_VERSION 1              /* Every release speaks it. */
-#define PORT_MSG_VERSION_TRANSPORT 2    /* Adds port-msg-transport.h. */
-#define PORT_MSG_VERSION_FAULTS 3       /* Adds port-msg-faults.h. */
 #define PORT_MSG_VERSION_OLDEST 3       /* An earlier one is refused. */
 #define PORT_MSG_VERSION_IDS 4          /* Adds VM_PORT and PORT_VM_WAITS. */
 
@@ -160,22 +157,20 @@ struct port_ticket {
  * devices of the host.  Without, none of its QPs takes path hca. */
 #define PORT_HELLO_HCA 1
 #define PORT_HELLO_RESUMES 2    /* It has tickets of an earlier agent. */
-#define PORT_HELLO_VM 4         /* Also in the reply: see port-msg-vm.h. */
-#define PORT_HELLO_ROCE 32768   /* Also in the reply: see port-msg-roce.h. */
-#define PORT_HELLO_ROCE_EXT 32  /* Also in the reply: see port-msg-roce.h. */
-#define PORT_HELLO_MARKS 128    /* Also in the reply: see marks.h. */
-#define PORT_HELLO_TRAFFIC 64   /* Also in the reply: see TRAFFIC. */
-#define PORT_HELLO_LOOKUP 256   /* Also in the reply: see CM_LOOKUP. */
-#define PORT_HELLO_SMALL 512    /* It takes CHAN_SMALL_SHM_SIZE. */
-#define PORT_HELLO_SETTINGS 2048        /* See VM_SETTINGS. */
-#define PORT_HELLO_LEAVE 4096   /* Also in the reply: see VM_LEAVE. */
-#define PORT_HELLO_DETAIL 8192  /* See VM_DETAIL. */
-#define PORT_HELLO_DHCP 16384   /* See VM_DHCP. */
-#define PORT_HELLO_RATE 8       /* Also in the reply: see rate.h. */
+#define PORT_HELLO_VM 4         /* See port-msg-vm.h. */
+#define PORT_HELLO_TRAFFIC 64   /* See TRAFFIC. */
+#define PORT_HELLO_ROCE 32768   /* See port-msg-roce.h. */
+
+/* Release 0.8.0 tests for these flags, so they are sent.  Nothing here reads
+ * them: each endpoint, each VM's device and each holder of a tap has them, and
+ * the reply repeats some. */
+#define PORT_HELLO_OF_ALL (8 | 128 | 256 | 512)
+#define PORT_HELLO_OF_VM (2048 | 4096 | 8192 | 16384)
+#define PORT_HELLO_OF_ROCE 32
 #define PORT_HELLO_ECHOED                                               \
-    (PORT_HELLO_VM | PORT_HELLO_ROCE | PORT_HELLO_ROCE_EXT | PORT_HELLO_MARKS \
-     | PORT_HELLO_TRAFFIC | PORT_HELLO_LOOKUP | PORT_HELLO_LEAVE        \
-     | PORT_HELLO_RATE)
+    (PORT_HELLO_VM | PORT_HELLO_TRAFFIC | PORT_HELLO_ROCE               \
+     | PORT_HELLO_OF_ROCE | 8 | 128 | 256 | 4096)
+
 struct port_msg_hello {
     struct port_msg_hdr hdr;
     uint32_t magic;             /* PORT_MSG_MAGIC. */
@@ -244,10 +239,9 @@ struct port_msg_attrs_reply {
 };
 
 /* TRAFFIC.  The request is a bare header.  An endpoint may send it only if it
- * set PORT_HELLO_TRAFFIC in HELLO and the reply had that flag too.  The reply
- * has sums over all sessions that the port has had under this agent.  Such a
- * session only reads: it may send ATTRS and TRAFFIC, and does not count toward
- * the port's max-sessions. */
+ * set PORT_HELLO_TRAFFIC in HELLO.  The reply has sums over all sessions that
+ * the port has had under this agent.  Such a session only reads: it may send
+ * ATTRS and TRAFFIC, and does not count toward the port's max-sessions. */
 struct port_msg_traffic_reply {
     struct port_msg_hdr hdr;
     uint64_t tx_bytes;          /* Payload of requests sent. */
@@ -320,13 +314,12 @@ struct port_msg_release {
  * with PORT_CONNECT_UNTOUCHED: it has neither executed nor completed a
  * request, and its peer may never have heard of their first binding.
  *
- * 'binding' numbers the wish; a repeated wish repeats it.  An agent that knows
- * no binding numbers ignores it.
+ * 'binding' numbers the wish; a repeated wish repeats it.
  *
  * With PORT_CONNECT_KERNEL the QP is of a guest's kernel, and is not to be
  * offloaded if its peer is a port.
  *
- * With PORT_CONNECT_CAN_REST the endpoint knows PORT_ANSWER_REST. */
+ * A CONNECT without PORT_CONNECT_CAN_REST is refused. */
 #define PORT_CONNECT_TRAVELS 1
 #define PORT_CONNECT_KERNEL 2
 #define PORT_CONNECT_UNTOUCHED 4

@@ -301,12 +301,10 @@ guest_open(struct guest *g)
     g->channel = 0;
     g->has_lied = false;
     GUEST_SEND(g, hello, PORT_MSG_HELLO, 1,
-               .hdr.flags = PORT_HELLO_HCA | PORT_HELLO_MARKS
-                            | PORT_HELLO_SOCKETS | PORT_HELLO_RATE
-                            | (g == &guests[1]) * (PORT_HELLO_VM
-                                                   | PORT_HELLO_LEAVE),
-               .magic = PORT_MSG_MAGIC, .version_min = PORT_MSG_VERSION,
-               .version_max = PORT_MSG_VERSION_FAULTS);
+               .hdr.flags = PORT_HELLO_HCA | PORT_HELLO_SOCKETS
+                            | (g == &guests[1]) * PORT_HELLO_VM,
+               .magic = PORT_MSG_MAGIC, .version_min = PORT_MSG_VERSION_OLDEST,
+               .version_max = PORT_MSG_VERSION_IDS);
     GUEST_SEND(g, lease, PORT_MSG_LEASE, 2, .kind = PORT_LEASE_QP,
                .first = FIRST_QPN, .count = N_QPS);
     GUEST_SEND(g, cm_listen, PORT_MSG_CM_LISTEN, 3, .own = { 1 },

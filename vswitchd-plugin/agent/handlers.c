@@ -38,7 +38,6 @@
 #include "openvswitch/vlog.h"
 #include "util.h"
 #include "wire/direct.h"
-#include "wire/rate.h"
 #include "uuid.h"
 
 VLOG_DEFINE_THIS_MODULE(pvrdma_handlers);
@@ -159,8 +158,6 @@ handle_hello(struct session *s, const struct port_msg_hdr *hdr, int fds[])
 
     s->greeted = true;
     s->hca = (hdr->flags & PORT_HELLO_HCA) != 0;
-    s->knows_transport = msg->version_max >= PORT_MSG_VERSION_TRANSPORT;
-    s->knows_faults = msg->version_max >= PORT_MSG_VERSION_FAULTS;
     s->resumes = (hdr->flags & PORT_HELLO_RESUMES) != 0;
     uuid_generate(&uuid);
     memcpy(s->ticket_id, &uuid, sizeof s->ticket_id);
@@ -173,32 +170,20 @@ handle_hello(struct session *s, const struct port_msg_hdr *hdr, int fds[])
         .namespace_id = s->port->namespace_id,
     };
     port_msg_init(&reply.hdr, PORT_MSG_HELLO, sizeof reply, hdr->xid);
+    reply.hdr.flags = hdr->flags & PORT_HELLO_ECHOED;
     if (hdr->flags & PORT_HELLO_VM) {
         vm_session_begin(s);
-        s->vm->takes_settings = (hdr->flags & PORT_HELLO_SETTINGS) != 0;
         s->vm->takes_port = msg->version_max >= PORT_MSG_VERSION_IDS;
-        s->vm->takes_detail = (hdr->flags & PORT_HELLO_DETAIL) != 0;
-        s->vm->takes_dhcp = (hdr->flags & PORT_HELLO_DHCP) != 0;
-        reply.hdr.flags = hdr->flags & (PORT_HELLO_VM | PORT_HELLO_LEAVE);
     }
     if (s->vm && hdr->flags & PORT_HELLO_ROCE) {
         s->roce = xzalloc(sizeof *s->roce);
-        s->roce->is_extended = (hdr->flags & PORT_HELLO_ROCE_EXT) != 0;
-        reply.hdr.flags |= hdr->flags & (PORT_HELLO_ROCE
-                                         | PORT_HELLO_ROCE_EXT);
     }
     if (port_check_vm(s->port)) {
         registry_refresh_soon();
     }
     s->direct = (hdr->flags & PORT_HELLO_DIRECT) != 0;
-    s->marks = (hdr->flags & PORT_HELLO_MARKS) != 0;
     s->makes_sockets = (hdr->flags & PORT_HELLO_SOCKETS) != 0;
-    s->takes_small = (hdr->flags & PORT_HELLO_SMALL) != 0;
-    s->paces = (hdr->flags & PORT_HELLO_RATE) != 0;
-    reply.hdr.flags |= hdr->flags & (PORT_HELLO_MARKS | PORT_HELLO_LOOKUP
-                                     | PORT_HELLO_RATE);
     s->reader = (hdr->flags & PORT_HELLO_TRAFFIC) != 0;
-    reply.hdr.flags |= hdr->flags & PORT_HELLO_TRAFFIC;
     pages[1] = s->port->pins.fd;
     session_send(s, &reply, sizeof reply, pages, 2);
     close(pages[0]);
@@ -212,7 +197,7 @@ handle_attrs(struct session *s, const struct port_msg_hdr *hdr,
 {
     struct port_msg_attrs_reply reply;
 
-    if (!rate_limit_tell(s)) {
+    if (!s->reader && !rate_limit_tell(s)) {
         return;
     }
     memset(&reply, 0, sizeof reply);

@@ -202,11 +202,8 @@ sysfs_attr_format(size_t attr, const struct snapshot *s,
         line = s->attrs.port;
         break;
     case COUNTER:
-        if (s->has_traffic) {
-            memcpy(&count, (const char *) &s->traffic + a->offset,
-                   sizeof count);
-            snprintf(text, SYSFS_ATTR_SIZE, "%" PRIu64 "\n", count / a->unit);
-        }
+        memcpy(&count, (const char *) &s->traffic + a->offset, sizeof count);
+        snprintf(text, SYSFS_ATTR_SIZE, "%" PRIu64 "\n", count / a->unit);
         break;
     case GID:
         format_groups(gid ? gid->raw : no_gid, sizeof no_gid, text);

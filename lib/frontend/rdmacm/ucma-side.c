@@ -26,7 +26,7 @@
 enum knowledge {
     KNOWN_TO_NONE,
     KNOWN_AS_NATIVE,            /* It is admitted. */
-    NOT_ANSWERED,               /* An agent is too old, or does not answer. */
+    NOT_ANSWERED,               /* An agent does not answer. */
     KNOWN_AS_PORT,
 };
 

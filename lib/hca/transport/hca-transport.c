@@ -145,7 +145,7 @@ follow_ram(struct device *device)
 static void
 tell(struct device *device, struct port_msg_transport *msg)
 {
-    if (msg->channel && device->attach.transport_agreed && !device->down) {
+    if (msg->channel && !device->down) {
         attach_notify(&device->attach, &msg->hdr, PORT_MSG_TRANSPORT,
                       sizeof *msg);
         session_sent(device);
@@ -247,7 +247,7 @@ hca_transport_tell_again(struct device *device)
 {
     LIST_FOR_EACH_SAFE (struct hca_transport, x, node,
                         &device->transports->all) {
-        if (x->state == CARRIES && device->attach.transport_agreed) {
+        if (x->state == CARRIES) {
             report(x, PORT_TRANSPORT_CARRIES, 0);
         } else {
             destroy(x);

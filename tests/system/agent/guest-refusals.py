@@ -109,18 +109,17 @@ def test_bounds():
 
 def test_hello():
     """Messages that the session's hello has not announced."""
-    for name, flag in (('marks', pm.MARKS), ('direct-unshare', pm.DIRECT),
+    for name, flag in (('direct-unshare', pm.DIRECT),
                        ('vm-state', pm.VM), ('vm-leave', pm.VM),
                        ('neighbour', pm.VM), ('roce-denied', pm.ROCE)):
         assert not is_violation(name, {}), name
         assert is_violation(name, {}, ALL - flag), name
-    assert is_violation('transport', dict(op=4), high=1)
     assert is_violation('roce-denied', {}, pm.ROCE)
     for flags in 0, ALL:
         assert is_violation('roce-tap', dict(fds=PIPE), flags)
     for name in 'traffic', 'lease', 'cm-lookup':
         assert is_violation(name, {}, pm.READER) == (name != 'traffic')
-    for values in dict(magic=1), dict(low=5, high=5), dict(low=0, high=0):
+    for values in dict(magic=1), dict(low=5, high=5):
         stranger = port_client.Endpoint('p1', hello=False)
         stranger.send(pm.message('hello', **values),
                       [os.pidfd_open(os.getpid())])

@@ -201,10 +201,7 @@ def lease_for(flags):
 def test_by_hand():
     lease = bytes([10, 7, 0, 1]) + struct.pack('=HH', 20, 0)
     vsctl('set Interface h1p1 options:dhcp=true options:ip=10.7.0.1/20')
-    wait_for('the lease', lambda: lease_for(HELLO_VM | HELLO_DHCP) == [lease])
-    assert not lease_for(HELLO_VM)
-    wait_for('the warning', lambda: 'too old; upgrade and reload' in Path(
-        os.environ['OVS_LOGDIR'], 'h1-ovs-pvrdmad.log').read_text())
+    wait_for('the lease', lambda: lease_for(HELLO_VM) == [lease])
 
 
 def renew_until(udhcpc, guest, event):

@@ -122,10 +122,9 @@ test_attach_without_descriptors(void)
     close(socks[1]);
 }
 
-/* Connects 'attach' to an agent that replies to HELLO with 'flags'.  Returns
- * the agent's socket. */
+/* Connects 'attach' to an agent.  Returns the agent's socket. */
 static int
-greet(struct attach *attach, int listener, uint16_t flags)
+greet(struct attach *attach, int listener)
 {
     struct port_msg_hello_reply reply = { .magic = PORT_MSG_MAGIC };
     struct port_msg_hello hello;
@@ -133,12 +132,9 @@ greet(struct attach *attach, int listener, uint16_t flags)
     CU_ASSERT_FATAL(!attach_connect(attach));
     int sock = accept(listener, NULL, NULL);
     CU_ASSERT_FATAL(recv(sock, &hello, sizeof hello, 0) == sizeof hello);
-    CU_ASSERT_EQUAL(hello.hdr.flags,
-                    PORT_HELLO_VM | PORT_HELLO_SETTINGS | PORT_HELLO_MARKS
-                    | PORT_HELLO_LOOKUP | PORT_HELLO_RATE | PORT_HELLO_SMALL
-                    | PORT_HELLO_LEAVE | PORT_HELLO_DETAIL | PORT_HELLO_DHCP);
+    CU_ASSERT_EQUAL(hello.hdr.flags, 0x7b8c);   /* As in release 0.8.0. */
     port_msg_init(&reply.hdr, PORT_MSG_HELLO, sizeof reply, hello.hdr.xid);
-    reply.hdr.flags = flags;
+    reply.hdr.flags = hello.hdr.flags & PORT_HELLO_ECHOED;
     send_with_fds(sock, &reply.hdr);
     attach_run(attach);
     return sock;
@@ -165,8 +161,8 @@ read_vm_messages(struct attach *attach, int sock,
     return n;
 }
 
-/* An old agent gets none of a VM's messages, a new one the latest report, and
- * one that does not read no more than its socket holds. */
+/* A new agent gets the latest report, and one that does not read no more than
+ * its socket holds. */
 static void
 test_attach_vm(void)
 {
@@ -183,15 +179,11 @@ test_attach_vm(void)
     CU_ASSERT_FATAL(!bind(listener, (struct sockaddr *) &un, sizeof un)
                     && !listen(listener, 1));
 
-    int sock = greet(&attach, listener, 0);
     attach_report_vm(&attach, 19, "refused");
     attach_ask_neighbour(&attach, gid);
-    CU_ASSERT_EQUAL(read_vm_messages(&attach, sock, &state), 0);
     CU_ASSERT(!attach_wants_write(&attach));
-    close(sock);
-    attach_run(&attach);
 
-    sock = greet(&attach, listener, PORT_HELLO_VM);
+    int sock = greet(&attach, listener);
     attach_ask_neighbour(&attach, gid);
     CU_ASSERT_EQUAL(read_vm_messages(&attach, sock, &state), 2);
     CU_ASSERT(state.device_version == 19 && !strcmp(state.problem, "refused"));

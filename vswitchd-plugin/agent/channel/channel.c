@@ -165,8 +165,7 @@ is_crowded(const struct port *port)
 static uint64_t
 choose_shm_size(const struct session *a, const struct session *b)
 {
-    return a->takes_small && b->takes_small
-           && (is_crowded(a->port) || is_crowded(b->port))
+    return is_crowded(a->port) || is_crowded(b->port)
            ? CHAN_SMALL_SHM_SIZE : CHAN_SHM_SIZE;
 }
 

@@ -323,8 +323,7 @@ far_channel_tell_gids(void)
 void
 far_channel_tell_of_host(struct channel *c)
 {
-    if (!c->far || c->path != PORT_PATH_TCP || !far_channel_is_open(c)
-        || !far_own_session(c)->knows_faults) {
+    if (!c->far || c->path != PORT_PATH_TCP || !far_channel_is_open(c)) {
         return;
     }
 

@@ -725,7 +725,7 @@ ask_for_patience(struct channel *c, unsigned int lane, long long int now)
     struct session *session = far_own_session(c);
 
     if (s->broken_at && now < s->broken_at + PEER_LOAD_MAX_WAIT_MS
-        && session->knows_faults && session->n_queued < SESSION_MAX_BEHIND) {
+        && session->n_queued < SESSION_MAX_BEHIND) {
         struct port_msg_host_lost msg = { .channel = c->id,
                                           .patience_ms = c->far->patience_ms };
 

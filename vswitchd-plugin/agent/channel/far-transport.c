@@ -305,7 +305,7 @@ far_transport_handle(struct session *s, const struct port_msg_hdr *hdr,
     const struct port_msg_transport *msg = (const void *) hdr;
     struct channel *c = channel_lookup(msg->channel);
 
-    if (!s->knows_transport || msg->lane >= PORT_CHANNEL_MAX_LANES
+    if (msg->lane >= PORT_CHANNEL_MAX_LANES
         || msg->op < PORT_TRANSPORT_MADE || msg->op > PORT_TRANSPORT_ENDED
         || (msg->op == PORT_TRANSPORT_ENDED) != (msg->error != 0)
         || msg->error > MAX_ERRNO

@@ -199,17 +199,16 @@ hand_over(struct session *s, const struct tap *tap)
 }
 
 /* Returns the tap for 'holder', which is NULL between two devices.  Returns
- * NULL while a tap of the wrong kind is being closed: the kernel cannot add or
- * remove the virtio-net header. */
+ * NULL while a tap without the virtio-net header is being closed: the kernel
+ * cannot add that. */
 static const struct tap *
 want_tap(const struct port *port, const struct roce_options *options,
          const struct session *holder)
 {
     const struct tap *old = taps_lookup(port->ticket_id);
-    bool is_extended = holder && holder->roce->is_extended;
     struct tap_config config = {
         .device.queue_length = options->queue_length,
-        .device.vnet_hdr = options->offload && is_extended,
+        .device.vnet_hdr = options->offload && holder,
         .port = port->name,
         .bridge = port->bridge,
         .vlan = port->vlan,
@@ -217,8 +216,8 @@ want_tap(const struct port *port, const struct roce_options *options,
         .is_protected = port->path.is_protected,
     };
 
-    if (holder && old && old->fd >= 0
-        && (old->has_vnet_hdr ? !is_extended : config.device.vnet_hdr)) {
+    if (holder && old && old->fd >= 0 && !old->has_vnet_hdr
+        && config.device.vnet_hdr) {
         if (old->wanted) {
             roce_channel_recheck();
         }

@@ -115,7 +115,6 @@ connect_handle_connect(struct session *s, const struct port_msg_hdr *hdr,
         w->answer = 0;
     }
     w->rest.is_told = false;
-    w->can_rest = msg->hdr.flags & PORT_CONNECT_CAN_REST;
     w->peer_qpn = msg->peer_qpn;
     memcpy(w->peer_gid, msg->peer_gid, 16);
     w->gid_index = msg->gid_index;

@@ -165,8 +165,8 @@ send_wish_as(struct wish *w, enum resumption resumption)
     far_put_number(json, "binding", w->binding.number);
     json_object_put(json, "travels", json_boolean_create(migrates));
     json_object_put(json, "hca", json_boolean_create(w->offers_hca));
-    json_object_put(json, "transport", json_boolean_create(
-        w->session->knows_transport && !session_why_no_hca(w->session)));
+    json_object_put(json, "transport",
+                    json_boolean_create(!session_why_no_hca(w->session)));
     if (c && c->far) {
         far_put_bytes(json, "channel", c->uuid, sizeof c->uuid);
         far_put_number(json, "resumption", resumption);
@@ -272,7 +272,7 @@ far_wish_get_obstacles(const struct wish *w)
     if (!session_may_use_transport(w->session) || (fw && !fw->transport)) {
         qp.no_transport = "an end is of an older release, or may not use an "
                           "HCA";
-        qp.is_mixed = fw && (fw->transport ? !w->session->knows_transport
+        qp.is_mixed = fw && (fw->transport ? false
                              : session_may_use_transport(w->session));
     } else if (w->far_host) {
         qp.no_transport = uplink_proof_check_ipsec(bridge, w->far_host, false);

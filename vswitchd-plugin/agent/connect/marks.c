@@ -42,8 +42,7 @@ deliver(const struct channel *c, int side, struct port_msg_marks *msg)
 {
     const struct session *to = c->ends[side].session;
 
-    if (to && to->marks
-        && session_takes(to, channel_get_cause(c, side), MAX_QUEUED)) {
+    if (to && session_takes(to, channel_get_cause(c, side), MAX_QUEUED)) {
         port_msg_init(&msg->hdr, PORT_MSG_MARKS, sizeof *msg, 0);
         msg->channel = c->id;
         channel_tell(c, side, &msg->hdr, NULL, 0);
@@ -90,10 +89,8 @@ marks_handle(struct session *s, const struct port_msg_hdr *hdr,
 {
     const struct port_msg_marks *guest = (const struct port_msg_marks *) hdr;
 
-    if (!s->marks || !guest->n_marks || guest->n_marks > PORT_MSG_MAX_MARKS) {
-        session_violation(s, "%"PRIu32" marks in one message%s",
-                          guest->n_marks,
-                          s->marks ? "" : ", and its hello named none");
+    if (!guest->n_marks || guest->n_marks > PORT_MSG_MAX_MARKS) {
+        session_violation(s, "%"PRIu32" marks in one message", guest->n_marks);
         return;
     }
 

@@ -404,9 +404,7 @@ connect_handle_vm_leave(struct session *s, const struct port_msg_hdr *hdr,
     if (detail.length) {
         log_refusal(s, &msg, ds_cstr(&detail));
     }
-    if (s->vm->takes_detail) {
-        send_detail(s, ds_cstr(&detail));
-    }
+    send_detail(s, ds_cstr(&detail));
     ds_destroy(&detail);
     port_msg_init(&msg.hdr, PORT_MSG_VM_LEAVE, sizeof msg, 0);
     session_send(s, &msg, sizeof msg, NULL, 0);

@@ -88,7 +88,7 @@ answer(struct wish *w, enum port_answer code, uint16_t flags, bool asked,
     if (code != PORT_ANSWER_WAITING || flags) {
         wish_rest_end(w);
     }
-    w->rest.is_told = w->rest.since && w->can_rest;
+    w->rest.is_told = w->rest.since != 0;
     msg.hdr.flags = flags | (w->rest.is_told ? PORT_ANSWER_REST : 0);
     text_copy(msg.reason, guest_reason, sizeof msg.reason);
     tell(w, &msg.hdr);
@@ -101,7 +101,7 @@ wish_tell_rest(struct wish *w)
     struct port_msg_answer msg = { .qpn = w->qpn,
                                    .answer = PORT_ANSWER_WAITING };
 
-    if (w->rest.is_told != (w->rest.since && w->can_rest)) {
+    if (w->rest.is_told != (w->rest.since != 0)) {
         w->rest.is_told = !w->rest.is_told;
         port_msg_init(&msg.hdr, PORT_MSG_ANSWER, sizeof msg, 0);
         msg.hdr.flags = w->rest.is_told ? PORT_ANSWER_REST : 0;

@@ -52,7 +52,6 @@ struct wish {
     bool is_kernels;            /* PORT_CONNECT_KERNEL. */
     uint64_t order;             /* Grows with each new wish. */
     long long int made_at;      /* time_msec() at which 'order' was set. */
-    bool can_rest;              /* PORT_CONNECT_CAN_REST. */
 
     /* Where that is, if on another host. */
     char *far_host;             /* NULL: it is not, or not known yet. */

@@ -144,10 +144,6 @@ rate_limit_tell(struct session *s)
     struct port_msg_rate msg = { .rate = limit->rate,
                                  .burst_ns = limit->burst_ns };
 
-    if (!s->paces) {
-        return true;
-    }
-
     int error = limit->rate && !limit->bucket ? make_bucket(limit) : 0;
     if (error) {
         VLOG_WARN_RL(&rl, "%s: no memory or descriptor for the rate limit: %s",
@@ -175,23 +171,12 @@ rate_limit_put_warning(const struct port *port, struct ds *ds)
 {
     const struct rate_limit *limit = &port->limit;
     const char *separator = ds->length ? ".  " : "";
-    const struct session *s;
 
     if (limit->wanted && !limit->rate) {
         ds_put_format(ds, "%s%s of %s is not in force: a port in native mode "
                       "sends by its HCA; limit the rate there, or remove "
                       "options:ids=native", separator, limit->setting,
                       port->name);
-    }
-    LIST_FOR_EACH (s, node, &port->sessions) {
-        if (limit->rate && s->greeted && !s->reader && !s->paces) {
-            ds_put_format(ds, "%s%s of %s holds for pid %ld (%s) only toward "
-                          "other hosts, by the relay: its library is older; "
-                          "%s", separator, limit->setting, port->name,
-                          (long int) s->pid, s->comm,
-                          s->vm ? "reload the device" : "restart the program");
-            return;
-        }
     }
 }
 

@@ -41,7 +41,6 @@ struct roce_port {
 /* Of a VM's session whose HELLO had PORT_HELLO_ROCE. */
 struct roce_session {
     bool ready;                 /* It has been sent its attributes. */
-    bool is_extended;           /* Its HELLO had PORT_HELLO_ROCE_EXT. */
     bool brought_tap;           /* It has a tap of an earlier agent. */
     bool will_resume;           /* Its ticket for that tap is still to come. */
     bool told;                  /* It has been sent a ROCE_LINK. */

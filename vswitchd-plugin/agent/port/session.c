@@ -286,9 +286,6 @@ session_may_hold_tcp(const struct session *s)
 {
     const struct port_options *o = &s->port->options;
 
-    if (s->port->limit.rate && !s->paces) {
-        return false;           /* Only the relay can limit it. */
-    }
     return o->trust_host || (!o->trust_none && has_vm_user(s));
 }
 
@@ -318,7 +315,7 @@ session_may_use_hca(const struct session *s)
 bool
 session_may_use_transport(const struct session *s)
 {
-    return s->hca && s->knows_transport && s->paces && is_trusted_with_hca(s);
+    return s->hca && is_trusted_with_hca(s);
 }
 
 /* Returns why 's' cannot use an HCA even if its port may, a constant, or NULL

@@ -67,16 +67,11 @@ struct session {
     /* State. */
     bool greeted;               /* HELLO done. */
     bool hca;                   /* Can it open RDMA devices? */
-    bool knows_transport;       /* It speaks PORT_MSG_VERSION_TRANSPORT. */
-    bool knows_faults;          /* It speaks PORT_MSG_VERSION_FAULTS. */
     uint64_t ram_size;          /* Bytes of its VM by its own word, or 0. */
     bool resumes;               /* It has tickets of an earlier agent. */
-    bool marks;                 /* It knows execution marks. */
     bool direct;                /* It makes and takes direct copies. */
     bool makes_sockets;         /* It can have direct streams. */
     bool owes_socket;           /* It has not answered SOCKET in time. */
-    bool takes_small;           /* It knows lanes with small pools. */
-    bool paces;                 /* It keeps to the port's rate limit. */
     bool reader;                /* It only reads the port's values for sysfs,
                                  * and does not count toward max-sessions. */
     bool closing;               /* Ends when the queue is empty. */

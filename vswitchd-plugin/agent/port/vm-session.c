@@ -57,13 +57,7 @@ tell_dhcp(struct session *s)
         return;
     }
     s->vm->dhcp = msg;
-    if (s->vm->takes_dhcp) {
-        session_send(s, &msg, sizeof msg, NULL, 0);
-    } else if (options->dhcp) {
-        VLOG_WARN_RL(&rl, "%s: options:dhcp is not in force: the pvrdma-vm of "
-                     "pid %ld is too old; upgrade and reload it",
-                     s->port->name, (long int) s->pid);
-    }
+    session_send(s, &msg, sizeof msg, NULL, 0);
 }
 
 /* Brings 'port->path', and the 'port_problem' and DHCP of its VM, up to date
@@ -149,11 +143,9 @@ vm_session_tell_settings(struct session *s)
     if (s->vm && s->vm->takes_port) {
         tell_port(s);
     }
-    if (s->vm && s->vm->takes_settings) {
+    if (s->vm) {
         port_msg_init(&msg.hdr, PORT_MSG_VM_SETTINGS, sizeof msg, 0);
         session_send(s, &msg, sizeof msg, NULL, 0);
-    }
-    if (s->vm) {
         tell_dhcp(s);
     }
 }

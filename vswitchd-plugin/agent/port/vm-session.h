@@ -26,10 +26,7 @@ struct port;
 struct session;
 
 struct vm_session {
-    bool takes_settings;        /* It knows VM_SETTINGS. */
     bool takes_port;            /* It knows VM_PORT. */
-    bool takes_detail;          /* It knows VM_DETAIL. */
-    bool takes_dhcp;            /* It knows VM_DHCP. */
     bool leaves;                /* Its VM_LEAVE was accepted. */
     long long int held_at;      /* time_msec() when that last held a QP. */
     uint32_t presence;          /* enum port_vm_presence, as reported. */

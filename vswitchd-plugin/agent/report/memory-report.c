@@ -110,9 +110,7 @@ static void
 format_direct(struct ds *ds, const struct json *direct)
 {
     if (!json_boolean(get(direct, "enabled"))) {
-        ds_put_cstr(ds,
-                    "    direct: off; PVRDMA_DIRECT is off, or the library "
-                    "is older\n");
+        ds_put_cstr(ds, "    direct: off; PVRDMA_DIRECT is off\n");
         return;
     }
     ds_put_format(ds, "    direct: regions %"PRId64" copies %"PRId64"\n",

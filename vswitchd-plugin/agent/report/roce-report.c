@@ -73,10 +73,6 @@ list_warnings(const struct session *s, const struct tap *tap,
     add_warning(list, tap->is_cut && tap->queue_length < o->queue_length,
                 "options:queue-length is cut to what the kernel takes; lower "
                 "it");
-    add_warning(list,
-                !s->roce->is_extended && (o->offload || o->service_level),
-                "its pvrdma-vm is too old for options:service-level and "
-                "options:offload; upgrade and reload it");
     add_warning(list, o->service_level && !s->port->vlan,
                 "options:service-level gives no priority to untagged frames; "
                 "give the port a tag, or use options:traffic-class");

@@ -29,9 +29,6 @@ static const struct relay_explanation explanations[N_RELAY_CAUSES] = {
     [RELAY_NO_CAUSE] = { "a direct stream is about to replace it", NULL },
     [RELAY_OLD_AGENT] = {
         "the other host's agent is of another release", "upgrade both hosts" },
-    [RELAY_OLD_LIBRARY] = {
-        "a program has the library of an older release",
-        "restart the programs at both ends with the new library" },
     [RELAY_VM] = {
         "a VM's device does not run as the VMs' user",
         "run it as the user in external_ids:pvrdma-vm-user" },
@@ -90,7 +87,7 @@ static struct shash unreachable = SHASH_INITIALIZER(&unreachable);
 const struct relay_explanation *
 relay_cause_explain(enum relay_cause cause)
 {
-    return &explanations[cause];
+    return &explanations[explanations[cause].cause ? cause : RELAY_OLD_AGENT];
 }
 
 static bool
@@ -169,7 +166,7 @@ relay_cause_of_session(const struct session *s, const char *host)
     if (s->makes_sockets || s->port->options.trust_none) {
         return relay_cause_of_port(s->port, host);
     }
-    return s->vm ? RELAY_VM : RELAY_OLD_LIBRARY;
+    return RELAY_VM;
 }
 
 /* --- Cache of the port pairs that cannot connect directly --- */

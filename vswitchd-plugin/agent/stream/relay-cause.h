@@ -24,7 +24,7 @@ struct session;
 enum relay_cause {
     RELAY_NO_CAUSE = 0,
     RELAY_OLD_AGENT = 1,
-    RELAY_OLD_LIBRARY = 2,
+    /* 2 is no longer sent. */
     RELAY_VM = 3,
     RELAY_TRUSTED_PEER = 4,
     RELAY_TRUST_NONE = 5,
