@@ -149,7 +149,7 @@ enum port_vm_answer {
     PORT_VM_PORT_IN_USE = EADDRINUSE,   /* On another host. */
     PORT_VM_PORT_DOWN = EPERM,          /* It would not follow the VM here. */
     PORT_VM_NO_ROCE = ENETUNREACH,      /* The VM would lose that path. */
-    PORT_VM_OLD_HOST = ENOPROTOOPT,     /* One of the switch's agents. */
+    PORT_VM_OLD_HOST = ENOPROTOOPT,     /* Only from release 0.8.0. */
     PORT_VM_HOST_UNFIT = ENONET,        /* It cannot serve connections. */
 
     /* The endpoint's own.  The last also answers an unknown step. */

@@ -149,7 +149,7 @@ run_step(struct fuzz_input *in)
     switch (step % N_STEPS) {
     case BEGIN:
         n_attempts++;
-        direct_listen(session, &purpose, which % 2, handle_offer, handle_done);
+        direct_listen(session, &purpose, handle_offer, handle_done);
         break;
     case WRITE:
         fuzz_bytes(in, bytes, which);

@@ -153,8 +153,7 @@ def companion():
 
 
 def sockets():
-    for has_probes in 0, 1:
-        yield bytes([1, has_probes]) + bytes(2 * 12)
+    yield bytes([1, 0]) + bytes(2 * 12)
     yield bytes([1, 1, 0, 0, 4, 0, 2 + 8, 32]) + bytes(32 + 2 * 12)
 
 

@@ -402,10 +402,6 @@ def test_destinations():
             ctl(f'--wait=hosts port-set dvs0 {guest.port} host={hosts}')
             check_refused(guest, 'name both hosts')
         ctl(f'--wait=hosts port-set dvs0 {guest.port} host=*')
-        with stopped('h3', 'ovs-pvrdmad'):
-            ctl('remove Host h3 features turns')
-            check_refused(guest, 'older agent')
-        ctl('--wait=hosts sync')
         guest.qemu.move()
         check_paths(guest, target)
 

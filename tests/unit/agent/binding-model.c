@@ -317,7 +317,6 @@ end_binding(struct model *m, int s, const struct binding *old,
     if (m->is_local) {
         step_on(m, !s, awaits ? BINDING_AWAIT : BINDING_UNBIND, old->channel);
     } else if (has(m->sides[s].agent.open, old->channel)) {
-        m->sides[s].agent.awaited |= awaits << old->channel;
         send_to_peer(m, s, MESSAGE(awaits ? AWAIT : UNBIND, old->channel));
     }
 }
@@ -619,11 +618,6 @@ greet_peer(struct model *m, int s)
     const struct model_agent *a = &m->sides[s].agent;
 
     look_again(m, s);
-    FOR_EACH_CHANNEL (id, a->awaited) {
-        if (a->binding.channel != id) {
-            send_to_peer(m, s, MESSAGE(AWAIT, id));
-        }
-    }
     FOR_EACH_CHANNEL (id, a->closed | a->departed) {
         send_to_peer(m, s, MESSAGE(
             CLOSE, id, .flags = has(a->departed, id) ? PEER_GONE | TRAVELS

@@ -52,7 +52,7 @@ struct model_agent {
     struct model_message peer;  /* The other host's last request. */
     uint8_t session;            /* 0: the endpoint is not attached. */
     uint8_t opening, open;      /* Channels. */
-    uint8_t awaited, closed, departed;  /* Channels whose end it repeats. */
+    uint8_t closed, departed;   /* Channels whose end it repeats. */
     bool is_resuming, has_departed;
     bool knows_revocation, knows_lost_uplink;
     bool is_due;                /* It is about to look at everything again. */

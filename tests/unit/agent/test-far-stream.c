@@ -266,7 +266,6 @@ channel_get_all(void)
 void
 direct_listen(struct session *s OVS_UNUSED,
               const struct tunnel_purpose *purpose OVS_UNUSED,
-              bool has_probes OVS_UNUSED,
               direct_offer_func *offered OVS_UNUSED,
               direct_done_func *done OVS_UNUSED)
 {

@@ -189,20 +189,18 @@ test_path_rate_limit(void)
     }
 }
 
-/* A pin holds against a QP that an HCA cannot carry, unless the cause is an
- * upgrade of only one end. */
+/* A pin holds against a QP that an HCA cannot carry. */
 static void
-test_path_pinned_and_mixed(void)
+test_path_pinned_and_unfit(void)
 {
     static const struct path_uplink uplink = { "up0", "dvs0", true, NULL };
     static const struct path_host here = { "a", true, NULL, &uplink, 1 };
     static const struct path_host there = { "b", false, NULL, &uplink, 1 };
 
-    for (int i = 0; i < 3; i++) {
+    for (int i = 0; i < 2; i++) {
         const struct path_obstacles qp = {
             .no_offload = "a kernel's QP",
-            .no_transport = "an older end",
-            .is_mixed = i > 0,
+            .no_transport = "an end may not use an HCA",
         };
         struct path_port src = path_ports[0], dst = path_ports[1];
         struct path_decision d;
@@ -213,11 +211,11 @@ test_path_pinned_and_mixed(void)
         src.pin = PORT_PATH_HCA;
         src.pinned_by = "Interface p1";
         dst.host = &there;
-        dst.hca_trusted = i < 2;
+        dst.hca_trusted = i;
         path_view_init(&view);
         path_view_add(&view, &dst);
         path_decide_pair(&view, &src, dst.gids[0], PORT_QP_RC, &qp, &d);
-        CU_ASSERT_EQUAL(d.path, i == 1 ? PORT_PATH_TCP : PORT_PATH_NONE);
+        CU_ASSERT_EQUAL(d.path, PORT_PATH_NONE);
         path_view_uninit(&view);
     }
 }
@@ -270,7 +268,7 @@ test_path_tunnel(void)
 
 CU_TestInfo path_tests[] = {
     { "by a tunnel", test_path_tunnel },
-    { "pinned, with an older end", test_path_pinned_and_mixed },
+    { "pinned, with a QP that is unfit", test_path_pinned_and_unfit },
     { "pinned, and not reached", test_path_pinned_and_not_reached },
     { "a QP that an HCA cannot carry", test_path_qp_without_hca },
     { "a rate limit", test_path_rate_limit },

@@ -118,16 +118,6 @@ far_direct_put_open(struct channel *c, unsigned int lane, struct json *json)
     far_put_number(json, "relay", d->next_cause);
 }
 
-/* 'params' are those of "open" or "opened". */
-bool
-far_direct_has_probes(const struct json *params)
-{
-    uint32_t version = 0;
-
-    return far_get_number(params, "probes", UINT32_MAX, &version)
-           && version >= DIRECT_STREAM_PROBES_VERSION;
-}
-
 /* Returns true if the endpoint is to listen. */
 bool
 far_direct_get_open(struct channel *c, unsigned int lane,
@@ -155,9 +145,7 @@ far_direct_put_opened(const struct far_direct *d,
         far_put_number(json, "tcp_port", offer->port);
         far_put_bytes(json, "greeting", offer->ticket, sizeof offer->ticket);
         far_put_bytes(json, "proof", offer->proof, sizeof offer->proof);
-        if (offer->has_probes) {
-            far_put_number(json, "probes", DIRECT_STREAM_PROBES_VERSION);
-        }
+        far_put_number(json, "probes", DIRECT_STREAM_PROBES_VERSION);
     }
 }
 
@@ -208,7 +196,6 @@ far_direct_get_opened(struct channel *c, unsigned int lane,
         d->failure = RELAY_NO_ADDRESS;
     }
     offer->port = port;
-    offer->has_probes = far_direct_has_probes(params);
     return true;
 }
 

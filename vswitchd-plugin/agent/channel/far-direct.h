@@ -7,15 +7,13 @@
 /* The agents' negotiation of a direct stream.
  * ===========================================
  *
- * "open" and "opened" each have the sender's enum relay_cause as "relay"; an
- * agent without that member knows only the tunnel.  With "direct" the driver
- * asks for a direct stream, and "opened" may then have a listener's offer.  If
- * the attempt fails, the driver asks again, with the failure as its cause.
+ * "open" and "opened" each have the sender's enum relay_cause as "relay".  With
+ * "direct" the driver asks for a direct stream, and "opened" may then have a
+ * listener's offer.  If the attempt fails, the driver asks again, with the
+ * failure as its cause.  Both messages have "probes", for release 0.8.0.
  *
- * With "probes" in both messages the greeting has packets of full size.  With
- * "upgrade" in "open" the lane has a stream that works.  Either agent then
+ * With "upgrade" in "open" the lane has a stream that works.  Either agent then
  * ends a failed attempt by "later" with its "relay", and that stream stays.
- * Release 0.5.0 knows neither member.
  *
  * Place: far-stream.c, which makes the streams and sends the messages.
  *
@@ -53,7 +51,6 @@ void far_direct_get_facts(const struct channel *, unsigned int lane,
                           struct stream_facts *);
 bool far_direct_claim_upgrade(struct channel *, unsigned int lane);
 
-bool far_direct_has_probes(const struct json *);
 void far_direct_put_open(struct channel *, unsigned int lane, struct json *);
 bool far_direct_get_open(struct channel *, unsigned int lane,
                          const struct json *);

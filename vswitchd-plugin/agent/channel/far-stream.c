@@ -591,8 +591,7 @@ far_stream_expect(struct channel *c, unsigned int lane, uint32_t generation,
                                                   : STREAM_ASKED, time_msec());
     note_start(s, time_msec());
     if (far_direct_get_open(c, lane, params)) {
-        direct_listen(far_own_session(c), &purpose,
-                      far_direct_has_probes(params), send_opened, direct_done);
+        direct_listen(far_own_session(c), &purpose, send_opened, direct_done);
     } else {
         send_opened(&purpose, s->direct.next_cause, NULL);
     }

@@ -120,7 +120,6 @@ remote_hosts_read(struct ovsdb_idl *idl, const char *own_name,
                                           port + 1);
         host->instance = xstrdup(row->instance);
         host->drained = row->drain;
-        host->knows_turns = smap_get(&row->features, "turns");
         host->hca = remote_uplinks_has_word(
             smap_get_def(&row->features, "paths", ""), "hca");
         host->path.name = host->name;

@@ -30,7 +30,6 @@ struct remote_host {
     char *instance;
     bool drained;
     bool hca;                   /* Does its agent know path hca? */
-    bool knows_turns;           /* Does it know agent/cluster/ownership.h? */
     struct path_uplink *uplinks;        /* The best first. */
     char *unreachable;          /* agent/peer/peers.c writes it... */
     struct path_host path;      /* ...for this, of the same name. */

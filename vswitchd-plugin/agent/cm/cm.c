@@ -79,19 +79,16 @@ static long long int due = LLONG_MAX;   /* When the first has waited. */
 
 static const uint8_t nobody[PORT_CM_ID_SIZE];
 
-/* Returns 'msg', of a session of 'port', for 'host': "cm" in
+/* Returns 'msg', of a session of 'port', as "cm" in
  * Documentation/ref/agents.rst. */
 static struct json *
-cm_msg_to_json(const struct port_msg_cm *msg, const struct port *port,
-               const char *host)
+cm_msg_to_json(const struct port_msg_cm *msg, const struct port *port)
 {
     struct json *json = json_object_create();
     size_t n_bytes = msg->size;
 
-    if (peers_has_level(host, PEERS_LEVEL_LOAD)) {
-        while (n_bytes && !msg->data[n_bytes - 1]) {
-            n_bytes--;
-        }
+    while (n_bytes && !msg->data[n_bytes - 1]) {
+        n_bytes--;
     }
     json_object_put_string(json, "switch", port->bridge);
     json_object_put_string(json, "port", port->name);
@@ -565,7 +562,7 @@ route(struct cm_end *end, const struct port_msg_cm *msg, const char **hostp)
     if (!peers_is_up(*hostp)) {
         return EAGAIN;
     }
-    peers_send(*hostp, "cm", cm_msg_to_json(msg, port, *hostp));
+    peers_send(*hostp, "cm", cm_msg_to_json(msg, port));
     return 0;
 }
 

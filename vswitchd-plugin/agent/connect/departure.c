@@ -101,8 +101,7 @@ lookup(const char *host, const struct json *params)
 }
 
 /* Answers a message of 'host' and returns true, if the message is about a
- * channel whose VM has left.  A claim gets "await", which older agents know
- * too. */
+ * channel whose VM has left.  A claim gets "await". */
 bool
 departure_answer(const char *host, const char *method,
                  const struct json *params)

@@ -64,12 +64,10 @@ forget_words(void)
     }
 }
 
-/* Tells 'host' of an end: that of 'c', or that a QP has left it.  Takes
- * 'params'.  'method' is a constant.
+/* Tells 'host' of the end of 'c'.  Takes 'params'.  'method' is a constant.
  *
  * Nobody knows whether what is said shortly before a connection is lost
- * arrives.  far_binding_host_up() repeats it.  Only agents before 0.7.0 depend
- * on a repeated "await": see departure.h. */
+ * arrives.  far_binding_host_up() repeats it. */
 void
 far_binding_send_end(const char *host, const char *method,
                      const struct channel *c, struct json *params)
@@ -101,24 +99,6 @@ far_binding_send_close(const struct channel *c, const char *reason,
     }
 }
 
-/* Is what 'word' says still so: is the channel no more, or the QP that left it
- * not there again? */
-static bool
-word_holds(const struct last_word *word)
-{
-    const struct channel *c = channel_lookup_uuid(word->channel);
-    uint32_t qpn;
-
-    if (!c) {
-        return true;
-    } else if (strcmp(word->method, "await") || !c->far
-               || !far_get_number(word->params, "qpn", 0xffffff, &qpn)) {
-        return false;
-    }
-    const struct wish *w = connect_lookup(far_own_session(c), qpn);
-    return !w || !binding_has_channel(w->binding.state);
-}
-
 /* The control connection to 'host' is up again: repeats what it was told of
  * ends, and still holds.  If it knows, none of its QPs is bound so, either. */
 void
@@ -128,7 +108,7 @@ far_binding_host_up(const char *host)
 
     forget_words();
     LIST_FOR_EACH (word, node, &last_words) {
-        if (!strcmp(word->host, host) && word_holds(word)) {
+        if (!strcmp(word->host, host) && !channel_lookup_uuid(word->channel)) {
             peers_send(host, word->method, json_clone(word->params));
         }
     }
@@ -169,12 +149,8 @@ far_binding_send(const struct wish *w, const char *method,
         return;
     }
 
-    struct json *json = about(c->uuid, w->qpn, w->peer_qpn, reason);
-    if (!strcmp(method, "await")) {
-        far_binding_send_end(c->far->host, method, c, json);
-    } else {
-        peers_send(c->far->host, method, json);
-    }
+    peers_send(c->far->host, method,
+               about(c->uuid, w->qpn, w->peer_qpn, reason));
 }
 
 /* Sends "bind" or "bound", for the peer's wish that has 'number'. */

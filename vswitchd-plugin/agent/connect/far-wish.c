@@ -245,7 +245,7 @@ far_wish_peer_can_hca(const struct wish *w)
 }
 
 /* Can the endpoints of 'w' and its peer probe the uplinks, and use them as a
- * transport?  Those of release 0.4.0 cannot. */
+ * transport? */
 bool
 far_wish_can_transport(const struct wish *w)
 {
@@ -270,10 +270,7 @@ far_wish_get_obstacles(const struct wish *w)
         qp.no_offload = "an HCA cannot carry the peer's QP";
     }
     if (!session_may_use_transport(w->session) || (fw && !fw->transport)) {
-        qp.no_transport = "an end is of an older release, or may not use an "
-                          "HCA";
-        qp.is_mixed = fw && (fw->transport ? false
-                             : session_may_use_transport(w->session));
+        qp.no_transport = "an end may not use an HCA";
     } else if (w->far_host) {
         qp.no_transport = uplink_proof_check_ipsec(bridge, w->far_host, false);
         if (c && uplink_proof_get_state(bridge, w->far_host)

@@ -10,7 +10,7 @@
  * A QP without a path repeats its wish at each time-out, since the answers
  * spend its retries.  While the wish waits in the agents' queues, a repeat
  * only lengthens them.  So a wish for another host rests: the endpoint is told
- * not to repeat it (PORT_ANSWER_REST), and an older endpoint's repeat is
+ * not to repeat it (PORT_ANSWER_REST), and a repeat that crosses that is
  * dropped.
  *
  * The rest ends with an answer that may spend a retry.  It also ends after a

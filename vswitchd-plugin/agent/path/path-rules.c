@@ -809,12 +809,7 @@ rule_pinned(struct path_query *q, struct path_decision *d)
         return false;
     } else if (by->pin == PORT_PATH_HCA) {
         path = hca_can(q, why, sizeof why);
-        if (!path && q->qp.is_mixed && uplinks_can(q, why, sizeof why)) {
-            /* Two ends of 0.4.0 would have taken the HCA. */
-            found(q, "pvrdma-path=hca of %s gives way: %s", by->pinned_by,
-                  q->qp.no_transport);
-            return false;
-        } else if (!path) {
+        if (!path) {
             return refuse_pin(q, d, by, why);
         }
         d->by_uplinks = true;

@@ -160,7 +160,6 @@ struct path_obstacles {
     const char *no_hca;         /* It cannot execute the QP's requests. */
     const char *no_offload;     /* The same, if the peer is a port. */
     const char *no_transport;   /* It cannot carry the QP's channel. */
-    bool is_mixed;              /* Only one end knows that transport. */
 };
 
 /* What one rule found, for the trace. */

@@ -10,7 +10,6 @@
 
 #include "agent/cluster/cluster.h"
 #include "agent/cluster/remote-hosts.h"
-#include "agent/peer/peers.h"
 #include "common/ovs-compat.h"
 #include "coverage.h"
 #include "jsonrpc.h"
@@ -88,10 +87,6 @@ void
 peer_link_send(struct peer_link *link, const char *method,
                struct json *params)
 {
-    if (link->level < PEERS_LEVEL_LOAD) {
-        write_notification(link, method, json_array_create_1(params));
-        return;
-    }
     if (!link->outbox) {
         link->outbox = json_array_create_empty();
     }
@@ -111,7 +106,7 @@ peer_link_greet(struct peer_link *link, const char *own_name)
     struct json *hello = json_object_create();
 
     json_object_put(hello, "version", json_integer_create(PEERS_VERSION));
-    json_object_put(hello, "level", json_integer_create(PEERS_LEVEL_LOAD));
+    json_object_put(hello, "level", json_integer_create(PEERS_LEVEL));
     json_object_put_string(hello, "host", own_name);
     json_object_put(hello, "clock", json_integer_create(time_wall_msec()));
     json_object_put(hello, "hosts",

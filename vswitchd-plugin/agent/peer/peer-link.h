@@ -17,6 +17,7 @@
 #include "agent/peer/crowd.h"
 #include "openvswitch/json.h"
 
+#define PEERS_LEVEL 1           /* A hello without it is refused. */
 #define PEERS_VERSION 2
 
 /* How long a link may take to say who it is. */
@@ -33,7 +34,6 @@ struct peer_link {
     struct jsonrpc *rpc;        /* The session's, while that is connected. */
     bool dialed;                /* By us. */
     bool greeted;               /* Their hello has come. */
-    uint32_t level;             /* Of that hello. */
     long long int deadline;     /* For their hello; 0 until it is first run. */
 
     /* When the last message, or the connection, came: */

@@ -351,22 +351,13 @@ peers_is_up(const char *name)
     return peer && peer->up;
 }
 
-bool
-peers_has_level(const char *name, unsigned int level)
-{
-    const struct peer *peer = peer_lookup(name);
-
-    return peer && peer->up && peer->link->level >= level;
-}
-
 /* Something that concerns the host 'name' waits in a queue of this agent. */
 void
 peers_note_backlog(const char *name)
 {
     struct peer *peer = peer_lookup(name);
 
-    if (peer && peer_load_note_backlog(&peer->load, time_msec())
-        && peers_has_level(name, PEERS_LEVEL_LOAD)) {
+    if (peer && peer_load_note_backlog(&peer->load, time_msec()) && peer->up) {
         peers_send(name, "busy", json_object_create());
     }
 }
@@ -519,8 +510,6 @@ handle_hello(struct peer_link *link, const struct json *params,
         return false;
     }
     link->greeted = true;
-    link->level = 0;
-    far_get_number(params, "level", UINT32_MAX, &link->level);
     if (known) {
         return true;
     }

@@ -37,11 +37,6 @@
 struct host_config;
 struct sset;
 
-/* The member "level" of a hello says which additions to the protocol its
- * sender knows.  This one has "busy", "batch", and "cm" without its trailing
- * zeros. */
-#define PEERS_LEVEL_LOAD 1
-
 struct peers_ops {
     /* The connections to 'hosts' are up: all at once that came up in a round,
      * since the first costs the callee as much as all.  None of them has said
@@ -80,7 +75,6 @@ bool peers_probe(const char *host, bool dial, bool *silentp);
 void peers_refresh_reachability(void);
 const char *peers_get_problem(void);
 void peers_report(struct json *array);
-bool peers_has_level(const char *host, unsigned int level);
 
 /* See peer-load.h. */
 void peers_note_backlog(const char *host);

@@ -238,31 +238,6 @@ mobility_note_saved(struct port *port)
     }
 }
 
-/* An older agent would go on sending to the port's first host.  Names such
- * a host in 'detail'. */
-static bool
-all_hosts_know_turns(const struct port *port, struct ds *detail)
-{
-    struct sset hosts = SSET_INITIALIZER(&hosts);
-    const char *name = NULL;
-    bool all = true;
-
-    remote_ports_get_hosts(port->bridge, port->vlan, &hosts);
-    SSET_FOR_EACH (name, &hosts) {
-        if (!remote_host_lookup(name)->knows_turns) {
-            static struct vlog_rate_limit rl = VLOG_RATE_LIMIT_INIT(5, 5);
-
-            VLOG_WARN_RL(&rl, "%s: the agent of host %s cannot follow a VM "
-                         "that moves; upgrade it", port->name, name);
-            ds_clear(detail);
-            ds_put_format(detail, "host %s has the older agent", name);
-            all = false;
-        }
-    }
-    sset_destroy(&hosts);
-    return all;
-}
-
 /* May the VM of 'image' run on 'port'?  If another host is the cause of a
  * refusal, names it in 'detail'. */
 enum port_vm_answer
@@ -288,9 +263,6 @@ mobility_check_arrival(const struct port *port, uint64_t image,
             if (o->loss_here) {
                 ds_put_cstr(detail, o->loss_here);
                 return PORT_VM_OTHER_TERMS;
-            }
-            if (!all_hosts_know_turns(port, detail)) {
-                return PORT_VM_OLD_HOST;
             }
             if (roce_port_get_arriving_mtu(port) > port->roce.mtu) {
                 return PORT_VM_NO_ROCE;

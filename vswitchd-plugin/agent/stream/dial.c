@@ -81,8 +81,6 @@ handle_proof(struct guest_socket *gs, int error)
     }
     if (error || !guest_socket_has_secret(gs, d->offer.proof)) {
         finish(d, RELAY_UNREACHABLE);
-    } else if (!d->offer.has_probes) {
-        finish(d, RELAY_NO_CAUSE);
     } else {
         gs->ready = handle_full_probe;
         d->deadline = time_msec() + PROBES_MS;

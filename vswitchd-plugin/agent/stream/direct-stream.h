@@ -18,8 +18,7 @@
  *        done   ---------- empty probe ---------->  done
  *
  * A probe is a big-endian 16-bit size and so many bytes.  A full one fills a
- * TCP segment, which a network with too small an MTU drops.  With an agent of
- * release 0.5.0 the greeting ends after the proof.
+ * TCP segment, which a network with too small an MTU drops.
  *
  * The ticket is good once, and only at that endpoint's listener.  The proof is
  * needed since an address may name another machine in the dialer's network.  A
@@ -46,7 +45,6 @@ struct direct_offer {
     uint16_t port;
     uint8_t ticket[GUEST_SOCKET_SECRET_SIZE];
     uint8_t proof[GUEST_SOCKET_SECRET_SIZE];
-    bool has_probes;            /* Both agents know them. */
     struct in6_addr from;       /* The dialer's own; may be unspecified. */
 };
 
@@ -59,7 +57,7 @@ typedef void direct_done_func(const struct tunnel_purpose *, enum relay_cause,
 
 void direct_listen_configure(const struct host_config *);
 void direct_listen(struct session *, const struct tunnel_purpose *,
-                   bool has_probes, direct_offer_func *, direct_done_func *);
+                   direct_offer_func *, direct_done_func *);
 void direct_listen_run(void);
 void direct_listen_wait(void);
 

@@ -97,12 +97,9 @@ greet(struct expected *e, int fd)
 
     guest_socket_adopt(gs, fd);
     if (guest_socket_send_secret(gs, e->offer.proof)
-        || (e->offer.has_probes
-            && (guest_socket_send_probe(gs, true)
-                || guest_socket_watch(gs, EPOLLIN, handle_probe)))) {
+        || guest_socket_send_probe(gs, true)
+        || guest_socket_watch(gs, EPOLLIN, handle_probe)) {
         finish(e, RELAY_UNREACHABLE);
-    } else if (!e->offer.has_probes) {
-        finish(e, RELAY_NO_CAUSE);
     }
 }
 
@@ -265,14 +262,12 @@ listener_destroy(struct listener *l)
  * later 'done'. */
 void
 direct_listen(struct session *s, const struct tunnel_purpose *purpose,
-              bool has_probes, direct_offer_func *offered,
-              direct_done_func *done)
+              direct_offer_func *offered, direct_done_func *done)
 {
     struct expected *e = xzalloc(sizeof *e);
 
     guest_socket_adopt(&e->socket, -1);
     e->purpose = *purpose;
-    e->offer.has_probes = has_probes;
     e->offered = offered;
     e->done = done;
     e->deadline = time_msec() + DIRECT_STREAM_ENDPOINT_MS;
