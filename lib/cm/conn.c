@@ -296,8 +296,6 @@ handle_msg(struct cm_conn *conn, const struct cm_msg *msg)
     enum cm_state state = conn->state;
 
     conn->n_failed = 0;
-    conn->heard.flags = (conn->heard.flags & ~CM_MSG_KNOWS_SUMS)
-                        | (msg->flags & CM_MSG_KNOWS_SUMS);
     if (msg->kind == CM_MSG_REP) {
         handle_rep(conn, msg);
     } else if (msg->kind == CM_MSG_REJ && error) {
@@ -389,8 +387,7 @@ static bool
 is_summed(const struct cm_conn *conn, const uint8_t peer[PORT_CM_ID_SIZE],
           const uint8_t own_gid[16], const uint8_t peer_gid[16])
 {
-    return conn->state == CM_ESTABLISHED
-           && conn->heard.flags & CM_MSG_KNOWS_SUMS && same(conn->peer, peer)
+    return conn->state == CM_ESTABLISHED && same(conn->peer, peer)
            && cm_conn_joins(conn, own_gid, peer_gid);
 }
 
@@ -495,7 +492,7 @@ keep(struct cm_conn *conn)
 {
     bool is_due = conn->n_ticks % KEEP_TICKS == 0;
 
-    if (is_due && !conn->owes_keep && conn->heard.flags & CM_MSG_KNOWS_SUMS) {
+    if (is_due && !conn->owes_keep) {
         send_sum(conn);
     } else if (is_due || conn->owes_keep) {
         conn->owes_keep = false;

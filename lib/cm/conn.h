@@ -70,8 +70,7 @@ struct cm_conn {
     /* Zeros until the other end has named them. */
     uint8_t peer[PORT_CM_ID_SIZE];      /* Its session. */
     uint32_t peer_number;       /* Its 'number'. */
-    struct cm_msg heard;        /* Its REQ or REP, each field within range.
-                                 * CM_MSG_KNOWS_SUMS is as last heard. */
+    struct cm_msg heard;        /* Its REQ or REP, each field within range. */
 };
 
 /* What the other end, or the lack of one, has done to a connection. */

@@ -595,8 +595,7 @@ qp_move_bound(struct qp *qp, uint64_t now_ns)
 }
 
 /* Begins the new stream of 'lane' with each AGREE that the last one may have
- * lost.  A peer of release 0.6.0 blocks its target lanes until it has those,
- * so no request may precede them.  The mutex and 'lane' are held. */
+ * lost.  The mutex and 'lane' are held. */
 void
 qp_move_repeat_agreements(struct lane *lane)
 {

@@ -176,9 +176,6 @@ parse(struct tcp_lane *lane, struct transport_rx *rx)
     uint32_t length = chan_length(rx->hdr.w0);
     bool whole = length <= TRANSPORT_WHOLE;
     uint32_t offset = in->total - (in->end - in->start);
-    if (PV_UNLIKELY(rx->hdr.w1 & CHAN_STREAM_ASK) && length) {
-        rx->hdr.w1 &= ~CHAN_STREAM_ASK;
-    }
     in->need = sizeof rx->hdr + ext_size;
     in->need += whole ? length
                       : chan_stream_padding(offset + in->need, length);

@@ -32,10 +32,6 @@
  * release 0.8.0 sets its lowest bit.  That release delays its ACKs for a peer
  * that does the same, so the hint must be 0 there.
  *
- * In a message with payload, bit 63 of w1, CHAN_STREAM_ASK, is ignored.  With
- * it, libraries before 0.7.0 ask for a RECEIPT, for which they do not wait.
- * They send one only when asked.
- *
  * The stream has no beginning of its own: what versions are spoken, and who
  * may, the agents settle before they hand it over.  Nor has it an end: it is
  * closed between two messages or anywhere else, and what was not delivered in
@@ -64,8 +60,6 @@
 
 /* Where that byte stands in a header as it goes out. */
 #define CHAN_STREAM_MORE_AT 11
-
-#define CHAN_STREAM_ASK (UINT64_C(1) << 63)
 
 /* Returns how many bytes follow a message with 'w1' at least. */
 static inline uint32_t

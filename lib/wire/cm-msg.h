@@ -114,7 +114,7 @@ struct cm_msg {
  * there, and the endpoint would end that one's connection as stale. */
 #define CM_MSG_QPN_VIRTUAL 1
 
-/* In any message: the sender knows the next two flags. */
+/* In each message, since release 0.8.0 tests for it. */
 #define CM_MSG_KNOWS_SUMS 2
 
 /* This KEEP stands for all established connections between the two sessions

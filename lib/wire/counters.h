@@ -134,11 +134,9 @@ counters_lost_mtu(struct counters_head *head)
 
 /* Why a region takes no direct copies.  New kinds go to the end. */
 enum counters_not_direct {
-    NOT_DIRECT_SMALL,           /* Older libraries: it has too few pages. */
-    NOT_DIRECT_KIND,            /* It is in no shared mapping of a memfd. */
-    NOT_DIRECT_PINNED,          /* Older libraries: a device has pinned pages
-                                 * of the process. */
-    NOT_DIRECT_LIMIT,           /* There are too many such regions. */
+    /* 0 and 2 are no longer counted. */
+    NOT_DIRECT_KIND = 1,        /* It is in no shared mapping of a memfd. */
+    NOT_DIRECT_LIMIT = 3,       /* There are too many such regions. */
     NOT_DIRECT_RESOURCES,       /* Memory or descriptors are lacking. */
     NOT_DIRECT_FILE,            /* It is not in one open, sealed file. */
     NOT_DIRECT_HCA,             /* An HCA executes its atomic operations. */

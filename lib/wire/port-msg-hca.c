@@ -49,29 +49,14 @@ port_msg_hca_qp_is_valid(const struct port_msg_hca_qp *msg)
 bool
 port_msg_hca_key_is_valid(const struct port_msg_hca_key *msg)
 {
-    bool of_qps = msg->op == PORT_HCA_KEY_EXPECT
-                  || msg->op == PORT_HCA_KEY_EXPECTED
-                  || msg->op == PORT_HCA_KEY_ASK_WINDOW
-                  || msg->op == PORT_HCA_KEY_WINDOW;
-
-    if (of_qps
-        ? msg->qpn > 0xffffff || msg->peer_qpn > 0xffffff
-        : msg->qpn || msg->peer_qpn || msg->number) {
-        return false;
-    }
     switch (msg->op) {
     case PORT_HCA_KEY_ASK:
     case PORT_HCA_KEY_INVALIDATE:
     case PORT_HCA_KEY_INVALIDATED:
-    case PORT_HCA_KEY_EXPECT:
     case PORT_HCA_KEY_TOLD:
-    case PORT_HCA_KEY_ASK_WINDOW:
         return !msg->hca_rkey && !msg->error;
     case PORT_HCA_KEY_ANSWER:
-    case PORT_HCA_KEY_WINDOW:
         return !msg->error || (is_errno(msg->error) && !msg->hca_rkey);
-    case PORT_HCA_KEY_EXPECTED:
-        return !msg->hca_rkey && (!msg->error || is_errno(msg->error));
     case PORT_HCA_KEY_TELL:
         return !msg->error;
     default:

@@ -63,11 +63,6 @@
  * be posted any more; before that the owner gives 'rkey' to nothing new.  A
  * channel's end ends all that was answered on it.
  *
- * Endpoints up to release 0.4.0 announce a SEND with invalidate by EXPECT and
- * EXPECTED, and learn the window of a fast region by ASK_WINDOW and WINDOW if
- * the agent sets PORT_HCA_KEY_WINDOWS.  Agents still pass these on.  Today's
- * endpoints refuse such keys, so that the pair leaves the offload.
- *
  * On a channel with 'tell_keys' (the port is in mode "translated") the owner
  * does not wait for the question.  While a region is being registered it says
  * TELL, which holds as an answer does, and the other end says TOLD.
@@ -90,8 +85,7 @@
  *     15   14  12 11            8 7             0
  *     | 1 |  0   | service level | traffic class |
  *
- * The agent sends HCA_AGAIN when they change.  Release 0.1.0 sends 0 and
- * ignores the flags. */
+ * The agent sends HCA_AGAIN when they change. */
 #define PORT_HCA_QOS 0x8000
 
 static inline uint16_t
@@ -150,7 +144,7 @@ enum port_hca_qp_state {
 };
 
 /* In 'hdr.flags' of MADE and READY: the sender's device executes no atomic
- * operations.  Release 0.1.0 neither sets, relays nor reads it. */
+ * operations. */
 #define PORT_HCA_QP_NO_ATOMICS 1
 
 struct port_msg_hca_qp {
@@ -178,31 +172,19 @@ enum port_hca_key_op {
     PORT_HCA_KEY_ANSWER = 2,
     PORT_HCA_KEY_INVALIDATE = 3,
     PORT_HCA_KEY_INVALIDATED = 4,
-    PORT_HCA_KEY_EXPECT = 5,
-    PORT_HCA_KEY_EXPECTED = 6,
+    /* 5, 6, 9 and 10 are no longer sent. */
     PORT_HCA_KEY_TELL = 7,
     PORT_HCA_KEY_TOLD = 8,
-    PORT_HCA_KEY_ASK_WINDOW = 9,
-    PORT_HCA_KEY_WINDOW = 10,
 };
-
-/* In 'hdr.flags' from the agent: it passes on ASK_WINDOW and WINDOW. */
-#define PORT_HCA_KEY_WINDOWS 1
 
 struct port_msg_hca_key {
     struct port_msg_hdr hdr;
     uint32_t channel;           /* As this endpoint knows it. */
     uint32_t op;                /* enum port_hca_key_op. */
     uint32_t rkey;              /* Of the owner's namespace. */
-    uint32_t hca_rkey;          /* TELL; ANSWER and WINDOW without error; else
-                                 * 0. */
-    uint32_t error;             /* ANSWER, EXPECTED, WINDOW: 0 or a positive
-                                 * errno.  Else 0. */
-    /* EXPECT, EXPECTED, ASK_WINDOW, WINDOW; else 0. */
-    uint32_t qpn;               /* Of who gets it... */
-    uint32_t peer_qpn;          /* ...and of who says it. */
-    uint32_t number;            /* Of the question: one more each time.  For a
-                                 * window: of the owner's physical QP. */
+    uint32_t hca_rkey;          /* TELL, and ANSWER without error; else 0. */
+    uint32_t error;             /* ANSWER: 0 or a positive errno.  Else 0. */
+    uint32_t reserved[3];
 };
 
 struct port_msg_hca_again {

@@ -83,8 +83,7 @@ struct port_msg_transport {
     uint64_t ram_size;          /* CARRIES: bytes of a VM's memory, or 0. */
     uint32_t error;             /* ENDED: a positive errno. */
 
-    /* CARRIES has the peer's 'qpn' here, and the sender's end in 'end'.  From
-     * release 0.5.0 it has 0 here, and the peer's end there. */
+    /* CARRIES has the peer's 'qpn' here, and the sender's end in 'end'. */
     uint32_t peer_qpn;
 };
 _Static_assert(sizeof(struct port_msg_transport) == 160, "wire format");

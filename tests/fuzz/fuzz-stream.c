@@ -91,7 +91,7 @@ add_message(struct fuzz_input *in)
     struct message m = { .hdr = hdr, .valid = !chan_stream_check(hdr) };
     uint32_t length = m.valid ? chan_length(hdr.w0) : 0;
 
-    m.hdr.w1 &= ~(UINT64_C(0xff) << 24 | (length ? CHAN_STREAM_ASK : 0));
+    m.hdr.w1 &= ~(UINT64_C(0xff) << 24);
     m.ext_at = run.size + sizeof hdr;
     m.ext_size = m.valid ? chan_ext_size(op, chan_flags(hdr.w0)) : 0;
     m.payload_at = m.ext_at + m.ext_size;

@@ -61,8 +61,8 @@ ucma_data_size(const struct ucma_id *id, enum cm_msg_kind kind)
            : kind == CM_MSG_REP ? REP_DATA : REJ_DATA;
 }
 
-/* Puts the private data of 'msg' into 'event' of 'id'.  A peer with an older
- * library may have sent more than there is room for; all of it is kept. */
+/* Puts the private data of 'msg' into 'event' of 'id', as far as 'id' has room
+ * for it. */
 static void
 put_private_data(struct ucma_event *event, const struct ucma_id *id,
                  const struct cm_msg *msg)
@@ -70,14 +70,14 @@ put_private_data(struct ucma_event *event, const struct ucma_id *id,
     struct rdma_ucm_conn_param *conn = &event->resp.param.conn;
     struct rdma_ucm_ud_param *ud = &event->resp.param.ud;
     uint8_t size = ucma_data_size(id, msg->kind);
+    uint8_t n = size < msg->private_size ? size : msg->private_size;
 
-    size = size > msg->private_size ? size : msg->private_size;
     if (ucma_is_datagram(id)) {
         ud->private_data_len = size;
-        memcpy(ud->private_data, msg->private_data, msg->private_size);
+        memcpy(ud->private_data, msg->private_data, n);
     } else {
         conn->private_data_len = size;
-        memcpy(conn->private_data, msg->private_data, msg->private_size);
+        memcpy(conn->private_data, msg->private_data, n);
     }
 }
 

@@ -565,13 +565,6 @@ shadow_key_receive(struct device *device, const struct port_msg_hca_key *msg)
     case PORT_HCA_KEY_INVALIDATED:
         shadow_untold(device, channel->serial, msg->rkey);
         break;
-    case PORT_HCA_KEY_EXPECT:
-        /* From release 0.4.0, whose QP then leaves the device. */
-        say(sl, &(struct port_msg_hca_key) {
-            .op = PORT_HCA_KEY_EXPECTED, .rkey = msg->rkey, .error = EINVAL,
-            .qpn = msg->peer_qpn, .peer_qpn = msg->qpn, .number = msg->number,
-        });
-        break;
     }
     return false;
 }

@@ -254,7 +254,6 @@ fake_hca_handle_key(struct fake_agent *agent, struct fake_session *s,
     struct port_msg_hca_key msg = *from;
 
     if (peer && !peer->dead && port_msg_hca_key_is_valid(from)) {
-        msg.hdr.flags = PORT_HCA_KEY_WINDOWS;
         agent->n_keys[from->op]++;
         if (!(agent->lost_keys >> from->op & 1)) {
             fake_session_send(peer, &msg, sizeof msg, NULL, 0);

@@ -123,7 +123,7 @@ struct fake_agent {
     bool translated;            /* Ports are in mode "translated". */
     unsigned int lost_keys;     /* HCA_KEYs that do not arrive: a bit for each
                                  * operation. */
-    unsigned int n_keys[PORT_HCA_KEY_WINDOW + 1];       /* HCA_KEYs by op. */
+    unsigned int n_keys[PORT_HCA_KEY_TOLD + 1];         /* HCA_KEYs by op. */
     struct pins *pins[FAKE_AGENT_PORTS];
     int pins_fds[FAKE_AGENT_PORTS];
 

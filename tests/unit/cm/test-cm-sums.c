@@ -17,7 +17,6 @@ enum { N_CONNS = 500, N_SLOTS = 8 * N_CONNS, KEEP_TICKS = 8 };
 static struct end {
     struct cm_table table;
     struct cm_conn conns[N_CONNS];
-    bool is_old;                /* It neither sends nor sees the new flags. */
     int error;                  /* With which its messages come back. */
 } ends[2];
 
@@ -63,9 +62,6 @@ deliver(void)
         int from = wire[n_delivered % N_SLOTS].from;
         struct port_msg_cm msg = wire[n_delivered++ % N_SLOTS].msg;
 
-        if (ends[1].is_old) {
-            msg.data[offsetof(struct cm_msg, flags)] = 0;
-        }
         msg.error = ends[from].error;
         if (!msg.error) {
             memset(msg.peer, 1 + from, sizeof msg.peer);
@@ -151,20 +147,6 @@ test_cm_sums_peer_is_gone(void)
     CU_ASSERT(both_have(0));
 }
 
-/* A VM goes on in the device of an earlier release. */
-static void
-test_cm_sums_old_peer(void)
-{
-    begin();
-    ends[1].is_old = true;
-    CM_TABLE_FOR_EACH (conn, &ends[1].table) {
-        conn->heard.flags = 0;
-    }
-    tick(KEEP_TICKS);
-    CU_ASSERT_EQUAL(tick(KEEP_TICKS), 2 * N_CONNS);
-    CU_ASSERT(both_have(N_CONNS));
-}
-
 /* Requests that a full backlog drops need all their repeats. */
 static void
 test_cm_sums_repeats(void)
@@ -240,7 +222,6 @@ main(void)
         { "idle", test_cm_sums_idle },
         { "differ", test_cm_sums_differ },
         { "peer is gone", test_cm_sums_peer_is_gone },
-        { "old peer", test_cm_sums_old_peer },
         { "repeats", test_cm_sums_repeats },
         { "repeated DREQ", test_cm_sums_repeated_dreq },
         { "short message", test_cm_sums_short_message },

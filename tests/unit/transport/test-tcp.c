@@ -20,26 +20,6 @@
 #include "unit/test-core.h"
 #include "unit/transport/tcp-peer.h"
 
-/* An earlier release's request for receipts changes no message. */
-static void
-test_tcp_old_request(void)
-{
-    const unsigned int flags = CHAN_FIRST | CHAN_LAST;
-    struct transport_rx rx;
-
-    CU_ASSERT_FATAL(!open_lane());
-    for (uint32_t length = 0; length < 2; length++) {
-        size_t size = put_message(bytes, CHAN_OP_SEND, flags, length, 1);
-
-        bytes[sizeof rx.hdr - 1] |= CHAN_STREAM_ASK >> 56;
-        send_all(bytes, size);
-        CU_ASSERT(!look(&rx) && take(&rx, 1));
-        CU_ASSERT_EQUAL(rx.hdr.w1 >> 63, !length);
-        lane->ops->consume(lane, &rx);
-    }
-    close_lane();
-}
-
 /* Wherever a message is cut, it comes when the rest does. */
 static void
 test_tcp_every_cut(void)
@@ -458,7 +438,6 @@ test_add_tcp(void)
 {
     CU_pSuite suite = CU_add_suite("tcp", NULL, NULL);
     CU_ADD_TEST(suite, test_tcp_every_cut);
-    CU_ADD_TEST(suite, test_tcp_old_request);
     CU_ADD_TEST(suite, test_tcp_mixed_and_skipped);
     CU_ADD_TEST(suite, test_tcp_settle);
     CU_ADD_TEST(suite, test_tcp_batch);

@@ -285,10 +285,8 @@ take_carries(struct channel *c, const struct port_msg_transport *msg)
     } else if (p) {
         uplink_proof_note(p, 0, l->mtu);
     }
-    if (msg->peer_qpn) {
-        note_own_end(c, msg);
-    }
-    l->peer_qpn = msg->peer_qpn ? msg->peer_qpn : msg->end.qpn;
+    note_own_end(c, msg);
+    l->peer_qpn = msg->peer_qpn;
     far_own_session(c)->ram_size = msg->ram_size;
     l->error = 0;
     l->use = may_go_on(c, l) ? STREAM_ADAPTER_CARRIES

@@ -196,9 +196,11 @@ hca_relay_handle_key(struct session *s, const struct port_msg_hdr *hdr,
         far_put_number(json, "rkey", msg->rkey);
         far_put_number(json, "hca_rkey", msg->hca_rkey);
         far_put_number(json, "error", msg->error);
-        far_put_number(json, "qpn", msg->qpn);
-        far_put_number(json, "peer_qpn", msg->peer_qpn);
-        far_put_number(json, "number", msg->number);
+
+        /* Release 0.8.0 requires these. */
+        far_put_number(json, "qpn", 0);
+        far_put_number(json, "peer_qpn", 0);
+        far_put_number(json, "number", 0);
         peers_send(c->far->host, "hca-key", json);
     }
 }
@@ -248,14 +250,10 @@ hca_relay_take_key(struct channel *c, const struct json *params)
     struct port_msg_hca_key msg = { .channel = c->id };
 
     port_msg_init(&msg.hdr, PORT_MSG_HCA_KEY, sizeof msg, 0);
-    msg.hdr.flags = PORT_HCA_KEY_WINDOWS;
     msg.op = far_number(params, "op");
     msg.rkey = far_number(params, "rkey");
     msg.hca_rkey = far_number(params, "hca_rkey");
     msg.error = far_number(params, "error");
-    msg.qpn = far_number(params, "qpn");
-    msg.peer_qpn = far_number(params, "peer_qpn");
-    msg.number = far_number(params, "number");
     if (!port_msg_hca_key_is_valid(&msg)) {
         VLOG_WARN_RL(&rl, "host %s: a key of an HCA that makes no sense",
                      c->far->host);

@@ -13,6 +13,7 @@
 #include "openvswitch/dynamic-string.h"
 #include "openvswitch/json.h"
 #include "openvswitch/shash.h"
+#include "util.h"
 #include "wire/counters.h"
 
 /* Returns the cause and the remedy of 'error', from watch_start(). */
@@ -40,20 +41,23 @@ explain_unwatched(uint32_t error)
     }
 }
 
-/* By enum counters_not_direct. */
 static const struct {
+    enum counters_not_direct kind;
     const char *key;
     const char *text;         /* The cause and, if there is one, the remedy. */
-} reasons[N_NOT_DIRECT] = {
-    { "small", "less than 64 KiB of whole pages" },
-    { "kind", "not in a shared memfd; allocate buffers in a sealed one" },
-    { "pinned", "a device has pinned memory of the process" },
-    { "limit", "too many regions or files; register fewer, larger ones" },
-    { "resources", "memory or descriptors are lacking; raise the limits" },
-    { "file", "not in one sealed file; seal the memfd and keep it open, or "
-              "give a VM memory-backend-memfd" },
-    { "hca", "an HCA executes the atomic operations" },
-    { "stopped", "a peer stopped during a copy; restart that peer" },
+} reasons[] = {
+    { NOT_DIRECT_KIND, "kind",
+      "not in a shared memfd; allocate buffers in a sealed one" },
+    { NOT_DIRECT_LIMIT, "limit",
+      "too many regions or files; register fewer, larger ones" },
+    { NOT_DIRECT_RESOURCES, "resources",
+      "memory or descriptors are lacking; raise the limits" },
+    { NOT_DIRECT_FILE, "file",
+      "not in one sealed file; seal the memfd and keep it open, or give a VM "
+      "memory-backend-memfd" },
+    { NOT_DIRECT_HCA, "hca", "an HCA executes the atomic operations" },
+    { NOT_DIRECT_STOPPED, "stopped",
+      "a peer stopped during a copy; restart that peer" },
 };
 
 static void
@@ -72,9 +76,9 @@ direct_to_json(const struct session *s, struct counters_memory *memory)
     for (size_t i = 0; i < COUNTERS_N_DIRECT; i++) {
         n_copies += atomic_load(&memory->direct[i].n_copies);
     }
-    for (size_t i = 0; i < N_NOT_DIRECT; i++) {
+    for (size_t i = 0; i < ARRAY_SIZE(reasons); i++) {
         put_number(ring, reasons[i].key,
-                   atomic_load(&memory->n_not_direct[i]));
+                   atomic_load(&memory->n_not_direct[reasons[i].kind]));
     }
     json_object_put_string(json, "group", s->port->options.direct_group);
     json_object_put(json, "enabled", json_boolean_create(s->direct));
@@ -116,7 +120,7 @@ format_direct(struct ds *ds, const struct json *direct)
     ds_put_format(ds, "    direct: regions %"PRId64" copies %"PRId64"\n",
                   json_integer(get(direct, "regions")),
                   json_integer(get(direct, "copies")));
-    for (size_t i = 0; i < N_NOT_DIRECT; i++) {
+    for (size_t i = 0; i < ARRAY_SIZE(reasons); i++) {
         int64_t n = json_integer(get(get(direct, "ring"), reasons[i].key));
 
         if (n) {
