@@ -12,9 +12,9 @@
  * gateway exits when it has neither an agent nor a link.
  *
  * A gateway speaks the version of its own release, and outlives an upgrade of
- * the agent.  In the versions 1 (0.7.0) and 2 (0.8.0) a configuration lacks
- * all from 'room' to 'nqn', no route 'is_ending', a status lacks 'nqn', and a
- * link is shorter.
+ * the agent.  In version 2 (0.8.0) a configuration lacks all from 'room' to
+ * 'nqn', no route 'is_ending', a status lacks 'nqn', and a link is shorter.  Such
+ * a gateway says version 1, without links, until it is configured.
  *
  * Integers are in host order, and addresses are GIDs.
  *
@@ -27,7 +27,7 @@
 #include <string.h>
 
 #define GATEWAY_MSG_VERSION 3
-#define GATEWAY_MSG_OLDEST_VERSION 1
+#define GATEWAY_MSG_OLDEST_VERSION 2
 
 /* Gateways from this version on keep CM_MSG_FENCES. */
 #define GATEWAY_MSG_FENCES 3
@@ -113,7 +113,6 @@ struct gateway_status {
 
 _Static_assert(sizeof(struct gateway_route) == 36, "wire format");
 _Static_assert(sizeof(struct gateway_link) == 80, "wire format");
-_Static_assert(offsetof(struct gateway_link, is_live) == 52, "version 1");
 _Static_assert(offsetof(struct gateway_link, n_bytes) == 64, "version 2");
 _Static_assert(offsetof(struct gateway_config, room) == 32, "version 2");
 _Static_assert(offsetof(struct gateway_config, routes) == 496, "wire format");
@@ -130,9 +129,8 @@ gateway_msg_is_known(uint32_t version)
 static inline size_t
 gateway_link_size(uint32_t version)
 {
-    return version == 1 ? offsetof(struct gateway_link, is_live)
-           : version == 2 ? offsetof(struct gateway_link, n_bytes)
-           : sizeof(struct gateway_link);
+    return version < GATEWAY_MSG_FENCES ? offsetof(struct gateway_link, n_bytes)
+                                        : sizeof(struct gateway_link);
 }
 
 static inline uint64_t

@@ -15,15 +15,11 @@
 
 #define RDMA_CM_DEVICE "/dev/infiniband/rdma_cm"
 
-/* 'way' is NULL for an agent of release 0.7.0. */
 static void
 check_way(struct doctor *doctor, const char *name, const char *array,
           const struct json *way)
 {
-    if (!way) {
-        doctor_report(doctor, DOCTOR_OK, "gateway", NULL,
-                      "%s may reach the array %s", name, array);
-    } else if (probe_get(way, "routed", JSON_TRUE)) {
+    if (probe_get(way, "routed", JSON_TRUE)) {
         doctor_report(doctor, DOCTOR_OK, "gateway", NULL,
                       "%s may reach the array %s, by uplink %s from %s", name,
                       array, probe_get_string(way, "uplink"),

@@ -73,9 +73,7 @@ gateway_files_save(const struct gateway *g)
     json_object_put_string(json, "port", g->vm);
     json_object_put_string(json, "switch", g->bridge);
     far_put_number(json, "vlan", g->vlan);
-    if (g->uplink) {
-        json_object_put_string(json, "uplink", g->uplink);
-    }
+    json_object_put_string(json, "uplink", g->uplink);
     far_put_number(json, "replaced", g->replacement);
     json_object_put(json, "relayed", json_boolean_create(s->is_relayed));
     json_object_put(json, "fail_fast", json_boolean_create(s->fail_fast));
@@ -116,7 +114,7 @@ load(const struct json *json, void (*adopt)(const struct gateway *))
 
     far_get_number(json, "burst_kb", UINT32_MAX, &g.settings.burst_kb);
     far_get_number(json, "replaced", RETIRE_FORCED, &replacement);
-    if (g.name && g.vm && g.bridge && !strchr(g.name, '/')
+    if (g.name && g.vm && g.bridge && g.uplink && !strchr(g.name, '/')
         && strlen(g.name) < HANDOVER_NAME_SIZE
         && far_get_number(json, "version", GATEWAY_MSG_VERSION, &g.version)
         && gateway_msg_is_known(g.version)

@@ -150,7 +150,8 @@ socket_ready(struct event_source *source, uint32_t events)
     }
 
     ssize_t size = recv(source->fd, &status, sizeof status, 0);
-    if (gateway_msg_is_known(status.version)
+    if ((gateway_msg_is_known(status.version)
+         || (status.version == 1 && !status.n_links))
         && status.n_links <= GATEWAY_MAX_LINKS
         && size == (int64_t) gateway_status_size(&status)) {
         handle_status(p, &status);

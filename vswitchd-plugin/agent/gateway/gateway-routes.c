@@ -64,7 +64,7 @@ add_routes(void *search_, const uint8_t array[16])
          i++) {
         const struct array_source *s = &sources.all[i];
 
-        if (!search->uplink || !strcmp(search->uplink, s->uplink->name)) {
+        if (!strcmp(search->uplink, s->uplink->name)) {
             struct gateway_route *route = &config->routes[config->n_routes++];
 
             memcpy(route->array, array, sizeof route->array);

@@ -269,9 +269,7 @@ publish(struct gateway *g)
 {
     struct smap keys = SMAP_INITIALIZER(&keys);
 
-    if (g->uplink) {
-        smap_add(&keys, GATEWAY_KEY_UPLINK, g->uplink);
-    }
+    smap_add(&keys, GATEWAY_KEY_UPLINK, g->uplink);
     if (g->retirement) {
         smap_add(&keys, GATEWAY_KEY_RETIRES, retirement_names[g->retirement]);
     }
@@ -488,7 +486,7 @@ create(const struct gateway *model)
     *g = (struct gateway) {
         .name = xstrdup(model->name), .vm = xstrdup(model->vm),
         .bridge = xstrdup(model->bridge), .vlan = model->vlan,
-        .uplink = nullable_xstrdup(model->uplink), .version = model->version,
+        .uplink = xstrdup(model->uplink), .version = model->version,
         .settings = model->settings, .replacement = model->replacement,
         .retirement = model->replacement, .idle_since = time_msec(),
     };
@@ -598,7 +596,7 @@ update_expiry(struct gateway *g)
         return LLONG_MAX;
     }
     g->idle_since = MIN(g->idle_since, time_msec());
-    return g->idle_since + (vm && vm->path.up && g->uplink && !g->retirement
+    return g->idle_since + (vm && vm->path.up && !g->retirement
                             ? IDLE_MS : DESERTED_MS);
 }
 
@@ -689,8 +687,7 @@ gateways_ask(const struct port *vm, const uint8_t array[16])
 
     const char *uplink = sources.all[0].uplink->name;
     GATEWAYS_FOR_EACH_OF (found, vm) {
-        if (nullable_string_is_equal(found->uplink, uplink)
-            && !found->replacement) {
+        if (!strcmp(found->uplink, uplink) && !found->replacement) {
             break;
         }
     }

@@ -47,8 +47,7 @@ struct gateway {
     char *vm;                   /* The name of the port that it serves. */
     char *bridge;
     uint16_t vlan;
-    char *uplink;               /* NULL if release 0.7.0 has started it: it
-                                 * uses all, and gets no new request. */
+    char *uplink;               /* Its name. */
 
     uint32_t version;           /* Of its process's messages. */
     struct gateway_settings settings;

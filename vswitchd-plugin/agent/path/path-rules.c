@@ -634,8 +634,8 @@ decide_gateway(struct path_query *q, struct path_decision *d)
     const struct array_source *best = &sources.all[0];
     d->by_gateway = q->qp_type == PORT_QP_RC;
     return refuse_native(q, d, EOPNOTSUPP, "a gateway carries NVMe, by uplink "
-                         "%s from %s%s, only for a pvrdma-vm of the VMs' user "
-                         "and of 0.7.0 or later", best->uplink->name,
+                         "%s from %s%s, only for a pvrdma-vm of the VMs' user",
+                         best->uplink->name,
                          format_address(best->gid->raw).text,
                          array_source_has_route(best) ? ""
                          : " (no route leaves by an uplink, so the array must "

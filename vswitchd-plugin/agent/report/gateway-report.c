@@ -64,9 +64,7 @@ gateway_to_json(const struct gateway *g)
         json_array_add(queues, link_to_json(&p->status->links[i]));
     }
     json_object_put_string(json, "name", g->name);
-    if (g->uplink) {
-        json_object_put_string(json, "uplink", g->uplink);
-    }
+    json_object_put_string(json, "uplink", g->uplink);
     json_object_put(json, "retires", json_boolean_create(g->retirement));
     json_object_put(json, "fences",
                     json_boolean_create(g->version >= GATEWAY_MSG_FENCES));
