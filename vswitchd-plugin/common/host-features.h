@@ -4,22 +4,24 @@
 #ifndef COMMON_HOST_FEATURES_H
 #define COMMON_HOST_FEATURES_H 1
 
-/* Keys of Host:features that tell which options an agent knows.
- * =============================================================
+/* Keys of Host:features that tell what an agent knows.
+ * ====================================================
  *
- * Each option that came after release 0.2.0 names one.  A released agent
- * reports no key for most of its options, so those take a key that is of the
- * same release.  A new port option takes its own name, which the agent then
- * reports by itself.
+ * A port option that the last release lacks names a key, which the agent then
+ * reports by itself.  One release later that key joins the list below.
  *
- * Place: the tables of options; realise.c; pvrdma-ctl's guard. */
+ * Place: the table of port options; cluster-rows.c; pvrdma-ctl. */
 
-#define HOST_FEATURE_SINCE_0_3 "keeps-ports"
-#define HOST_FEATURE_SINCE_0_4 "dhcp"
-#define HOST_FEATURE_SINCE_0_6 "fail-fast"
-#define HOST_FEATURE_GATEWAY "nvme-gateway"
+/* An agent without this key is older than the last release. */
 #define HOST_FEATURE_HANDOVER "gateway-handover"
+
+/* The last release lacks this one. */
 #define HOST_FEATURE_IDS "port-ids"
-#define HOST_FEATURE_TRANSPORT "hca-transport"
+
+/* Release 0.8.0 tests for these. */
+#define HOST_FEATURES_OF_ALL                                            \
+    HOST_FEATURE_HANDOVER, "definitions", "dhcp", "fail-fast",          \
+    "hca-transport", "keeps-ports", "nvme-gateway", "peer-groups",      \
+    "ports-in-use", "turns"
 
 #endif /* common/host-features.h */

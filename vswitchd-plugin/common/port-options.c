@@ -328,15 +328,11 @@ static const struct port_option port_option_table[] = {
     NUMBER("max-channels", max_channels, 1, 65535),
     NUMBER("calls-per-second", calls_per_second, 1, 4000000),
     { .name = "native-listen", .parse = parse_native_listen },
-    { .name = "doorbells", .parse = parse_doorbells,
-      .feature = HOST_FEATURE_SINCE_0_3 },
-    { .name = "max-pause", .parse = parse_max_pause,
-      .feature = HOST_FEATURE_SINCE_0_3 },
-    { .name = "max-rate", .parse = parse_max_rate,
-      .feature = HOST_FEATURE_SINCE_0_4 },
-    { .name = "dhcp", .parse = parse_dhcp, .feature = HOST_FEATURE_SINCE_0_4 },
-    { .name = "fail-fast", .parse = parse_fail_fast,
-      .feature = HOST_FEATURE_SINCE_0_6 },
+    { .name = "doorbells", .parse = parse_doorbells },
+    { .name = "max-pause", .parse = parse_max_pause },
+    { .name = "max-rate", .parse = parse_max_rate },
+    { .name = "dhcp", .parse = parse_dhcp },
+    { .name = "fail-fast", .parse = parse_fail_fast },
     { .name = "host-nqn", .parse = parse_host_nqn,
       .feature = HOST_FEATURE_IDS },
 };
@@ -430,7 +426,7 @@ port_option_name(size_t i)
 }
 
 /* Returns the key of Host:features that an agent reports if it knows the
- * option 'key'.  Returns NULL if all agents do, or none. */
+ * option 'key'.  Returns NULL if the last release does, or no agent. */
 const char *
 port_option_feature(const char *key)
 {

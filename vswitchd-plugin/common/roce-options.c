@@ -8,7 +8,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/host-features.h"
 #include "common/uplink-options.h"
 #include "common/value.h"
 #include "smap.h"
@@ -89,20 +88,6 @@ roce_options_parse(const char *uplink, const struct smap *args,
     }
     free((void *) nodes);
     return error;
-}
-
-/* As port_option_feature(), for the definition of a roce uplink.  Its "type"
- * stands for the options that came with that type. */
-const char *
-roce_option_feature(const char *key)
-{
-    if (!strcmp(key, "ecn")) {
-        return HOST_FEATURE_SINCE_0_6;
-    }
-    if (!strcmp(key, "offload") || !strcmp(key, "service-level")) {
-        return HOST_FEATURE_SINCE_0_4;
-    }
-    return !strcmp(key, "type") ? HOST_FEATURE_SINCE_0_3 : NULL;
 }
 
 /* Are these the options of a central definition of a roce uplink? */

@@ -36,7 +36,6 @@ struct roce_options {
 
 char *roce_options_parse(const char *uplink, const struct smap *,
                          struct roce_options *);
-const char *roce_option_feature(const char *key);
 bool roce_options_are_defined(const struct smap *definition);
 char *roce_options_check_definition(const char *uplink,
                                     const struct smap *definition);

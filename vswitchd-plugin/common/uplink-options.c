@@ -10,7 +10,6 @@
 #include <string.h>
 #include <strings.h>
 
-#include "common/host-features.h"
 #include "common/value.h"
 #include "packets.h"
 #include "smap.h"
@@ -217,13 +216,4 @@ uplink_options_parse(const char *uplink, const struct smap *args,
     }
     free(nodes);
     return error;
-}
-
-/* Returns the key of Host:features that an agent has if it knows 'key', or
- * NULL if all know it. */
-const char *
-uplink_option_feature(const char *key)
-{
-    return !strcmp(key, "address") || !strcmp(key, "bypass-ipsec")
-           ? HOST_FEATURE_TRANSPORT : NULL;
 }

@@ -55,7 +55,6 @@ struct uplink_options {
 
 char *uplink_options_parse(const char *uplink, const struct smap *,
                            struct uplink_options *);
-const char *uplink_option_feature(const char *key);
 bool uplink_options_match(const struct uplink_options *,
                           const uint8_t gid[16]);
 

@@ -42,24 +42,21 @@ def references():
 
 
 def older_agents():
-    """The features are those that the releases report."""
-    def too_old(host, settings):
-        return f'the agent of host {host} is too old for {settings},'
+    """h1 and h3 have the last release."""
+    def too_old(host):
+        return f'the agent of host {host} is too old for {nqn},'
 
-    ctl('create Host name=h1 features=definitions=true,keeps-ports=true'
-        ' -- create Host name=h2 features=keeps-ports=true,dhcp=true'
-        ' -- create Host name=h3 features=definitions=true')
-    warned('port-set s b doorbells=polled dhcp=false')
-    for words in ('portgroup-set s g max-rate=1G', 'port-set s b host=h1',
+    nqn = 'host-nqn=nqn.2027-01.example:a'
+    ctl('create Host name=h1 version=0.8.0 features:gateway-handover=true'
+        ' -- create Host name=h2 features:port-ids=true'
+        ' -- create Host name=h3 version=0.8.0 features:gateway-handover=true')
+    warned('port-set s b doorbells=polled max-rate=1G')
+    for words in (f'portgroup-set s g {nqn}', 'port-set s b host=h1',
                   'port-add s e portgroup=g host=h1',
-                  'portgroup-add s empty max-rate=1G'):
-        warned(words, too_old('h1', 'max-rate=1G'))
-    warned('port-set s a max-qp=5 -- uplink-add s h2 roce offload=true')
-    warned('uplink-add s h1 roce offload=true', too_old('h1', 'offload=true'))
-    warned('uplink-add s h2 mlx5_0 address=10.0.0.0/8 priority=1',
-           too_old('h2', 'address=10.0.0.0/8'))
-    warned('switch-add-host s h3',
-           too_old('h3', 'doorbells=polled, max-rate=1G'))
+                  f'portgroup-add s empty {nqn}'):
+        warned(words, too_old('h1'))
+    warned('port-set s a max-qp=5')
+    warned('switch-add-host s h3', too_old('h3'))
 
 
 def races():

@@ -177,11 +177,6 @@ def test_settings():
     ctl('apply -', data=before)
     assert definitions() == before
 
-    warned('create Host name=h9 -- switch-add-host dvs0 h9'
-           ' -- port-set dvs0 plain dhcp=true ip=10.8.0.1/24',
-           'agent of host h9 is too old for dhcp=true')
-    ctl('switch-del-host dvs0 h9 -- destroy Host h9')
-
 
 def lease_for(flags):
     """Plays a device on h1p1.  Returns the bodies of its VM_DHCP."""

@@ -9,7 +9,6 @@
 #include <string.h>
 
 #include "common/gateway-keys.h"
-#include "common/host-features.h"
 #include "ctl/base/pvctl-options.h"
 #include "ctl/base/warnings.h"
 #include "ctl/db/hostnames.h"
@@ -65,23 +64,6 @@ find_moved_vm(const struct pvrec_port_binding *b)
     return vm && strcmp(vm->host, b->host) != 0 ? vm : NULL;
 }
 
-/* Returns the host of 'gateway' or of 'vm' that cannot hand over, or NULL. */
-static const char *
-find_old_agent(const struct pvrec_port_binding *gateway,
-               const struct pvrec_port_binding *vm)
-{
-    const char *names[] = { gateway->host, vm->host };
-
-    for (size_t i = 0; i < ARRAY_SIZE(names); i++) {
-        const struct pvrec_host *host = pvctl_host_find(names[i]);
-
-        if (host && !smap_get(&host->features, HOST_FEATURE_HANDOVER)) {
-            return names[i];
-        }
-    }
-    return NULL;
-}
-
 static void
 set_drain(const struct pvrec_host *host, bool drain)
 {
@@ -99,22 +81,9 @@ static void
 cmd_host_drain(struct ctl_context *ctx)
 {
     const struct pvrec_host *host = hostnames_get_host(ctx, ctx->argv[1]);
-    const struct pvrec_port_binding *b = NULL;
 
-    if (!host) {
-        return;
-    }
-    set_drain(host, true);
-    PVREC_PORT_BINDING_FOR_EACH (b, ctx->idl) {
-        const struct pvrec_port_binding *vm
-            = strcmp(b->host, host->name) ? NULL : find_moved_vm(b);
-
-        if (vm && find_old_agent(b, vm)) {
-            warnings_add("%s, the NVMe gateway of port %s, keeps its paths, "
-                         "because the agent of host %s is too old to hand "
-                         "them over; upgrade it, or run \"nvme reset\" in the "
-                         "guest", b->port, vm->port, find_old_agent(b, vm));
-        }
+    if (host) {
+        set_drain(host, true);
     }
 }
 
@@ -133,10 +102,7 @@ describe_paths(const struct pvrec_host *host,
                const struct pvrec_port_binding *gateway,
                const struct pvrec_port_binding *vm)
 {
-    const char *old = find_old_agent(gateway, vm);
-    char *why = old ? xasprintf("the agent of host %s is too old to hand them "
-                                "over; upgrade it", old)
-                : !host->drain ? xstrdup("\"host-drain\" hands them over")
+    char *why = !host->drain ? xstrdup("\"host-drain\" hands them over")
                 : !vm->up ? xasprintf("their handover waits for the port, "
                                       "which is down: %s", vm->reason)
                 : !smap_get(&gateway->options, GATEWAY_KEY_PATHS)
@@ -212,10 +178,6 @@ find_obstacles(const struct ctl_context *ctx, const struct pvrec_host *host,
                  "database, so its ports may be in use; start the agent, or "
                  "run \"pvrdma-ctl doctor\" there");
         return;
-    }
-    if (!smap_get(&host->features, "ports-in-use")) {
-        svec_add(obstacles, "its agent is too old to tell which ports are in "
-                 "use; upgrade it");
     }
     if (report->resuming) {
         svec_add(obstacles, "its agent has just restarted, and VMs or "

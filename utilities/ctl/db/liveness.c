@@ -377,10 +377,5 @@ liveness_get_skew_ms(const char *host)
     if (!q || !q->answered) {
         return 0;
     }
-
-    /* Agents up to 0.3.0 answer without a new heartbeat. */
-    int64_t max_age = (time_msec() - q->at
-                       + (row->alive_at == q->alive_at ? HEARTBEAT_MS * 6 / 5
-                          : 0));
-    return MIN(max_age - age, 0);
+    return MIN(time_msec() - q->at - age, 0);
 }

@@ -149,9 +149,6 @@ check_host(struct outcome *o, const struct pvrec_switch *sw, const char *name)
                       o->host);
     } else if (!pvctl_host_alive(o->host)) {
         ds_put_format(&o->detail, "host %s is dead; start its agent", o->host);
-    } else if (!smap_get(&host->features, "definitions")) {
-        ds_put_format(&o->detail, "the agent of host %s does not know central "
-                      "definitions; upgrade it", o->host);
     } else {
         const char *failure = get_report(host, "failed", sw, NULL);
 

@@ -13,11 +13,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "common/gateway-keys.h"
-#include "common/host-features.h"
 #include "common/port-options.h"
-#include "common/roce-options.h"
-#include "common/uplink-options.h"
 #include "ctl/db/pvctl.h"
 #include "ctl/guard/change.h"
 #include "db-ctl-base.h"
@@ -27,17 +23,6 @@ static bool
 lacks(const struct pvrec_host *host, const char *feature)
 {
     return feature && !smap_get(&host->features, feature);
-}
-
-static bool
-lacks_any_port_option(const struct pvrec_host *host)
-{
-    for (size_t i = 0; port_option_name(i); i++) {
-        if (lacks(host, port_option_feature(port_option_name(i)))) {
-            return true;
-        }
-    }
-    return false;
 }
 
 static void
@@ -75,89 +60,21 @@ check_states(const struct pvrec_host *host, const struct shash *old_states,
 }
 
 static void
-check_uplinks(const struct change *c, const struct pvrec_host *host,
-              bool is_new, struct sset *unknown)
-{
-    const struct pvrec_uplink_definition *row;
-    const struct smap_node *option;
-
-    PVREC_UPLINK_DEFINITION_FOR_EACH (row, c->ctx->idl) {
-        bool is_roce = roce_options_are_defined(&row->options);
-
-        if (!strcmp(row->host, host->name)
-            && !strcmp(row->switch_, c->new->name)
-            && (is_new
-                || (is_roce && !smap_get(&c->old->roce_mtus, host->name))
-                || pvctl_column_is_written(
-                    &row->header_, &pvrec_uplink_definition_col_options))) {
-            SMAP_FOR_EACH (option, &row->options) {
-                if (lacks(host, is_roce ? roce_option_feature(option->key)
-                                : uplink_option_feature(option->key))) {
-                    add_setting(unknown, option);
-                }
-            }
-        }
-    }
-}
-
-static void
-check_natives(const struct change *c, bool is_new, struct sset *unknown)
-{
-    const struct pvrec_native_endpoint *row = NULL;
-
-    PVREC_NATIVE_ENDPOINT_FOR_EACH (row, c->ctx->idl) {
-        if (row->protocol && !strcmp(row->switch_, c->new->name)
-            && (is_new || pvctl_column_is_written(
-                    &row->header_, &pvrec_native_endpoint_col_protocol))) {
-            sset_add(unknown, "protocol=nvme");
-        }
-    }
-}
-
-static void
-check_wire_vlans(const struct change *c, bool is_new, struct sset *unknown)
-{
-    const struct smap_node *node;
-
-    SMAP_FOR_EACH (node, &c->new->arrays) {
-        if (node->value[0]
-            && (is_new || !nullable_string_is_equal(
-                    node->value, smap_get(&c->old->arrays, node->key)))) {
-            sset_add(unknown, GATEWAY_WIRE_VLAN);
-        }
-    }
-}
-
-static void
 check_host(struct change *c, const struct pvrec_host *host)
 {
     bool is_new = !sset_contains(&c->old->hosts, host->name);
     struct sset unknown = SSET_INITIALIZER(&unknown);
 
-    if (lacks_any_port_option(host)) {
-        check_states(host, is_new ? NULL : &c->old->groups, &c->new->groups,
-                     &unknown);
-        check_states(host, is_new ? NULL : &c->old->ports, &c->new->ports,
-                     &unknown);
-    }
-    if (lacks(host, HOST_FEATURE_GATEWAY)) {
-        check_natives(c, is_new, &unknown);
-    }
-    if (lacks(host, HOST_FEATURE_HANDOVER)) {
-        check_wire_vlans(c, is_new, &unknown);
-    }
-    if (lacks(host, HOST_FEATURE_TRANSPORT)) {
-        check_uplinks(c, host, is_new, &unknown);
-    }
-
-    /* Older agents do not see this setting, and behave as it says. */
-    sset_find_and_delete(&unknown, "dhcp=false");
+    check_states(host, is_new ? NULL : &c->old->groups, &c->new->groups,
+                 &unknown);
+    check_states(host, is_new ? NULL : &c->old->ports, &c->new->ports,
+                 &unknown);
     if (!sset_is_empty(&unknown)) {
         char *settings = change_join(&unknown, 5);
 
         change_warn(c, "the agent of host %s is too old for %s, so that is "
-                    "not in force there, and may keep a new port or uplink "
-                    "down; upgrade the agent", host->name, settings);
+                    "not in force there, and may keep a new port down; "
+                    "upgrade the agent", host->name, settings);
         free(settings);
     }
     sset_destroy(&unknown);

@@ -104,24 +104,19 @@ check_name(struct change *c, const struct port_state *owner, const char *item)
     }
 }
 
-/* Returns true if the transaction writes a group or a subnet into the list of
- * 'owner'. */
-static bool
+static void
 check_peers(struct change *c, const struct port_state *owner)
 {
-    bool has_new_form = false;
     const char *item;
 
     if (!owner->peers || owner->inherits_peers) {
-        return false;
+        return;
     }
     SSET_FOR_EACH (item, owner->peers) {
         if (peer_list_get_group(item) || peer_list_is_port(item)) {
             check_name(c, owner, item);
         }
-        has_new_form = has_new_form || strchr(item, '/');
     }
-    return has_new_form && owner->wrote_peers;
 }
 
 /* The same for the lists that hosts have of their own. */
@@ -139,20 +134,6 @@ check_host_peers(struct change *c, const struct port_state *owner)
                           "other_config:pvrdma-allowed-peers=...)",
                           node->value, node->key, owner->name,
                           SHELL_WORD(owner->name));
-        }
-    }
-}
-
-static void
-warn_of_older_agents(struct change *c)
-{
-    const struct pvrec_host *host;
-
-    PVREC_HOST_FOR_EACH (host, c->ctx->idl) {
-        if (!smap_get(&host->features, "peer-groups")
-            && pvctl_host_alive(host->name)) {
-            change_warn(c, "the agent of host %s admits no peer by a port "
-                        "group or a subnet; upgrade it", host->name);
         }
     }
 }
@@ -249,20 +230,16 @@ void
 references_check(struct change *c)
 {
     const struct shash_node *node;
-    bool has_new_forms = false;
 
     check_switch(c);
     check_new_switch(c);
     SHASH_FOR_EACH (node, &c->new->ports) {
         check_group(c, node->data);
         check_host_peers(c, node->data);
-        has_new_forms = check_peers(c, node->data) || has_new_forms;
+        check_peers(c, node->data);
     }
     SHASH_FOR_EACH (node, &c->new->groups) {
-        has_new_forms = check_peers(c, node->data) || has_new_forms;
-    }
-    if (has_new_forms) {
-        warn_of_older_agents(c);
+        check_peers(c, node->data);
     }
     check_addresses(c);
 }

@@ -249,21 +249,11 @@ find_port(struct snapshot *snapshot, const char *switch_, const char *name)
                            name);
 }
 
-/* Live_Path lags by seconds, so it makes a port count as in use only if its
- * host cannot say. */
 static void
-add_partner(struct port_state *port, const char *partner, const char *path,
-            const struct ovsdb_idl *idl)
+add_partner(struct port_state *port, const char *partner, const char *path)
 {
     if (port && port->holder) {
-        const struct pvrec_host *host = pvctl_host_find(port->holder);
-
         smap_replace(&port->partners, partner, path);
-        if (!host || !smap_get(&host->features, "ports-in-use")
-            || !ovsdb_idl_server_has_column(
-                idl, &pvrec_host_private_col_ports_in_use)) {
-            port->in_use = true;
-        }
     }
 }
 
@@ -322,9 +312,9 @@ read_reports(struct snapshot *snapshot, const struct ovsdb_idl *idl)
     }
     PVREC_LIVE_PATH_FOR_EACH (live, idl) {
         add_partner(find_port(snapshot, live->switch_, live->port), live->peer,
-                    live->path, idl);
+                    live->path);
         add_partner(find_port(snapshot, live->switch_, live->peer), live->port,
-                    live->path, idl);
+                    live->path);
         if (simap_increase(&n_paths, live->host, 1) >= LIVE_PATHS_MAX) {
             snapshot->partners_missing = true;
         }

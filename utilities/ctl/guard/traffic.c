@@ -42,12 +42,8 @@ is_kept_on(const struct port_state *port, const char *host)
     if (!port->host || !sset_contains(&port->sw->hosts, host)) {
         return false;
     }
-    if (sset_contains(&port->sw->hosts, port->host)) {
-        return !strcmp(port->host, host);
-    }
-
-    const struct pvrec_host *row = pvctl_host_find(host);
-    return row && smap_get(&row->features, "keeps-ports");
+    return !sset_contains(&port->sw->hosts, port->host)
+           || !strcmp(port->host, host);
 }
 
 /* This and check_addresses() return true if the traffic of 'old' ends. */

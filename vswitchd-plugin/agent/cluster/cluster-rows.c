@@ -229,6 +229,7 @@ static void
 sync_host(const struct rows *rows, const struct host_config *hc,
           const char *instance)
 {
+    static const char *const of_all[] = { HOST_FEATURES_OF_ALL };
     struct smap features = SMAP_INITIALIZER(&features);
     const struct pvrec_host *row = cluster_rows_find_host(rows->idl,
                                                           rows->host);
@@ -239,11 +240,9 @@ sync_host(const struct rows *rows, const struct host_config *hc,
     }
     smap_add_format(&features, "control-port", "%d", hc->encap_port + 1);
     smap_add(&features, "paths", "memcpy hca tcp");
-    smap_add(&features, "ports-in-use", "true");
-    smap_add(&features, "turns", "true");
-    smap_add(&features, HOST_FEATURE_TRANSPORT, "true");
-    smap_add(&features, HOST_FEATURE_GATEWAY, "true");
-    smap_add(&features, HOST_FEATURE_HANDOVER, "true");
+    for (size_t i = 0; i < ARRAY_SIZE(of_all); i++) {
+        smap_add(&features, of_all[i], "true");
+    }
     host_nqns_add_features(cluster_source->ports, &row->features, &features);
     witness_add_features(&features);
     realise_add_features(&features);

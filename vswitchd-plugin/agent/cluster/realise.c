@@ -90,9 +90,6 @@ realise_add_features(struct smap *features)
     const struct smap_node *node;
     const char *bridge;
 
-    smap_add(features, "definitions", "true");
-    smap_add(features, "keeps-ports", "true");
-    smap_add(features, "peer-groups", "true");
     for (size_t i = 0; port_option_name(i); i++) {
         const char *feature = port_option_feature(port_option_name(i));
 
