@@ -125,8 +125,8 @@
   </dl>
 
   <p>
-    Later versions of the schema only add tables and columns; agents get along
-    without those that an older server's database lacks.
+    Later versions of the schema only add tables and columns.  Agents get along
+    with the last release's schema, and refuse an older one.
   </p>
 
   <table name="Global" title="Settings of the whole database">

@@ -144,7 +144,7 @@ get_uplink(struct ctl_context *ctx)
     const struct pvrec_uplink_definition *row = pvctl_uplink_definition_find(
         hostnames_resolve(ctx, ctx->argv[2]), ctx->argv[3]);
 
-    if (ctx->error || !define_check_schema(ctx)) {
+    if (ctx->error) {
         return NULL;
     }
     if (row && !strcmp(row->switch_, ctx->argv[1])) {

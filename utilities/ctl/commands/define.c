@@ -59,25 +59,9 @@ define_set_protocol(struct ctl_context *ctx,
         && !value_is_word(word, "none")) {
         ctl_error(ctx, "protocol=%s: only NVMe has a gateway; give "
                   "protocol=nvme, or protocol=any for none", word);
-    } else if (ovsdb_idl_server_has_column(
-                   ctx->idl, &pvrec_native_endpoint_col_protocol)) {
+    } else {
         pvrec_native_endpoint_set_protocol(native, is_nvme ? "nvme" : NULL);
-    } else if (is_nvme) {
-        ctl_error(ctx, "protocol=%s: the database has a schema before 1.5.0; "
-                  PVCTL_CONVERT_REMEDY, word);
     }
-}
-
-/* Returns false, with ctx->error set, if the database cannot hold
- * definitions. */
-bool
-define_check_schema(struct ctl_context *ctx)
-{
-    if (!pvrec_server_has_port_group_table(ctx->idl)) {
-        ctl_error(ctx, "%s: the database has a schema before 1.2.0, without "
-                  "central definitions; "PVCTL_CONVERT_REMEDY, ctx->argv[0]);
-    }
-    return !ctx->error;
 }
 
 /* Returns the switch 'name' as an operator's row, or NULL with ctx->error
@@ -85,7 +69,7 @@ define_check_schema(struct ctl_context *ctx)
 const struct pvrec_switch *
 define_get_switch(struct ctl_context *ctx, const char *name)
 {
-    if (!define_check_schema(ctx) || !pvctl_check_switch(ctx, name)) {
+    if (!pvctl_check_switch(ctx, name)) {
         return NULL;
     }
     const struct pvrec_switch *sw = pvctl_switch_find(ctx, name);
@@ -271,7 +255,7 @@ get_group(struct ctl_context *ctx, int *nextp)
     const char *switch_, *name;
 
     *nextp = define_parse_target(ctx, &switch_, &name);
-    if (!*nextp || !define_check_schema(ctx)) {
+    if (!*nextp) {
         return NULL;
     }
     const struct pvrec_port_group *group = pvctl_group_find(switch_, name);
@@ -408,7 +392,7 @@ set_port_options(struct ctl_context *ctx, const struct pvrec_port *port,
         free((void *) peers);
         inherit_forget(port, "peers");
     }
-    if (!smap_equal(&options, &port->options) && define_check_schema(ctx)) {
+    if (!smap_equal(&options, &port->options)) {
         pvrec_port_verify_options(port);
         pvrec_port_set_options(port, &options);
     }
@@ -450,7 +434,7 @@ define_set_port(struct ctl_context *ctx, const struct pvrec_port *port,
         }
     }
     set_port_options(ctx, port, s);
-    if (s->group && !ctx->error && define_check_schema(ctx)) {
+    if (s->group && !ctx->error) {
         pvrec_port_set_port_group(port, s->group);
     }
 }

@@ -32,7 +32,6 @@ void define_pre(struct ctl_context *);
 const struct pvrec_switch *define_get_switch(struct ctl_context *,
                                              const char *name);
 bool define_is_nvme(const char *word);
-bool define_check_schema(struct ctl_context *);
 const struct pvrec_port *define_insert_port(struct ctl_context *,
                                             const char *switch_,
                                             const char *name);

@@ -37,11 +37,6 @@
 
 #define PVCTL_HOST_ROLE "pvrdma-host"
 
-/* How to get a database that has the tables and columns of definitions. */
-#define PVCTL_CONVERT_REMEDY                                            \
-    "convert it with \"pvrdma-cluster convert\" on one of its servers, " \
-    "or a host's own with \"pvrdma-ctl init-local\""
-
 /* Tables of commands, each ended by an all-NULL one. */
 extern const struct ctl_command_syntax pvctl_host_commands[];
 extern const struct ctl_command_syntax pvctl_server_commands[];

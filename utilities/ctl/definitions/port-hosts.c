@@ -86,12 +86,7 @@ port_hosts_set(struct ctl_context *ctx, const struct pvrec_port *port,
     if (sset_count(&hosts) > 1 && !ctx->error) {
         const char **names = sset_array(&hosts);
 
-        if (ovsdb_idl_server_has_column(ctx->idl, &pvrec_port_col_hosts)) {
-            pvrec_port_set_hosts(port, names, sset_count(&hosts));
-        } else {
-            ctl_error(ctx, "host: the database has a schema before 1.3.0, "
-                      "with one host for a port; " PVCTL_CONVERT_REMEDY);
-        }
+        pvrec_port_set_hosts(port, names, sset_count(&hosts));
         free((void *) names);
     }
     sset_destroy(&hosts);

@@ -383,7 +383,7 @@ read_present(const struct ovsdb_idl *idl, struct statements *list)
 static void
 cmd_apply(struct ctl_context *ctx)
 {
-    if (!define_check_schema(ctx) || !check_keys(ctx) || !resolve_hosts(ctx)) {
+    if (!check_keys(ctx) || !resolve_hosts(ctx)) {
         return;
     }
     pvctl_global(ctx);          /* Agents know the database by its UUID. */

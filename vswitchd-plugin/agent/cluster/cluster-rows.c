@@ -326,17 +326,6 @@ get_claim_time(const struct shash *latest, const char *key)
     return rival && *rival >= now ? MIN(*rival, INT64_MAX - 1) + 1 : now;
 }
 
-/* Must a new claim to 'key' line up behind another host's?  An older database
- * has no first claims, and ranks by time alone. */
-static bool
-must_queue(const struct rows *rows, const struct shash *latest,
-           const char *key)
-{
-    return shash_find(latest, key)
-           && ovsdb_idl_server_has_column(rows->idl,
-                                          &pvrec_port_binding_col_claim);
-}
-
 static void
 fill_options(const struct port *port, struct smap *options)
 {
@@ -478,11 +467,6 @@ find_taken_ports(const struct rows *rows, struct sset *taken)
 {
     const struct pvrec_port_binding *row;
 
-    if (!ovsdb_idl_server_has_column(rows->idl,
-                                     &pvrec_port_binding_col_claim)) {
-        return;                 /* An older database: who says the earliest
-                                 * time. */
-    }
     PVREC_PORT_BINDING_FOR_EACH (row, rows->idl) {
         if (!row->claim[0] && strcmp(row->host, rows->host)) {
             const struct port *port = cluster_source->find_port(row->port);
@@ -533,8 +517,7 @@ sync_bindings(const struct rows *rows)
             pvrec_port_binding_set_generation(row, 1);
             pvrec_port_binding_set_claimed_at(
                 row, get_claim_time(&latest, port->name));
-            if (must_queue(rows, &latest, port->name)
-                || port_stands_by(port)) {
+            if (shash_find(&latest, port->name) || port_stands_by(port)) {
                 char *claim = later_claim();
                 pvrec_port_binding_set_claim(row, claim);
                 free(claim);
@@ -587,15 +570,13 @@ static void
 find_taken_gids(const struct rows *rows, const struct shash *wanted,
                 struct sset *taken, struct shash *latest)
 {
-    bool has_claims = ovsdb_idl_server_has_column(rows->idl,
-                                                  &pvrec_port_gid_col_claim);
     struct sset gids = SSET_INITIALIZER(&gids);
     const struct pvrec_port_gid *row;
     const struct shash_node *node;
 
     SHASH_FOR_EACH (node, wanted) {
         sset_add(&gids, strrchr(node->name, '\t') + 1);
-        if (has_claims && !port_wants_gids(node->data)) {
+        if (!port_wants_gids(node->data)) {
             sset_add(taken, node->name);
         }
     }
@@ -604,7 +585,7 @@ find_taken_gids(const struct rows *rows, const struct shash *wanted,
             char *key = gid_key(row->switch_, row->vlan, row->gid);
 
             note_rival(latest, key, row->claimed_at);
-            if (has_claims && !row->claim[0]) {
+            if (!row->claim[0]) {
                 sset_add(taken, key);
             }
             free(key);
@@ -681,7 +662,7 @@ sync_gids(const struct rows *rows)
         insert_gid(rows, node->data, strrchr(node->name, '\t') + 1,
                    get_claim_time(&latest, node->name),
                    sset_contains(&taken, node->name)
-                   || must_queue(rows, &latest, node->name)
+                   || shash_find(&latest, node->name)
                    || port_stands_by(node->data));
     }
     shash_destroy_free_data(&latest);

@@ -215,7 +215,7 @@ bool
 definitions_read(const struct ovsdb_idl *idl, const char *host)
 {
     const struct pvrec_global *global = pvrec_global_first(idl);
-    char *source = (global && pvrec_server_has_port_group_table(idl)
+    char *source = (global
                     ? xasprintf("%s/"UUID_FMT, host,
                                 UUID_ARGS(&global->header_.uuid))
                     : NULL);

@@ -160,9 +160,6 @@ live_paths_sync(struct ovsdb_idl *idl, struct ovsdb_idl_txn *txn,
     struct sset missing;
     const char *key;
 
-    if (!ovsdb_idl_server_has_table(idl, &pvrec_table_live_path)) {
-        return;                 /* An older database. */
-    }
     sset_clone(&missing, &current);
     PVREC_LIVE_PATH_FOR_EACH_SAFE (row, idl) {
         if (!strcmp(row->host, host)) {

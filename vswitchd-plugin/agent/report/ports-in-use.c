@@ -117,10 +117,6 @@ ports_in_use_sync(struct ovsdb_idl *idl, const char *host)
 {
     const struct pvrec_host_private *row;
 
-    if (!ovsdb_idl_server_has_column(idl,
-                                     &pvrec_host_private_col_ports_in_use)) {
-        return;
-    }
     update();
     PVREC_HOST_PRIVATE_FOR_EACH (row, idl) {
         if (!strcmp(row->host, host)) {

@@ -197,8 +197,6 @@ void
 translations_sync(struct ovsdb_idl *idl, struct ovsdb_idl_txn *txn,
                   const char *host)
 {
-    bool is_old = !ovsdb_idl_server_has_column(idl,
-                                               &pvrec_translation_col_peer);
     struct shash wanted = SHASH_INITIALIZER(&wanted);
     const struct pvrec_translation *row;
     struct shash_node *node;
@@ -223,7 +221,7 @@ translations_sync(struct ovsdb_idl *idl, struct ovsdb_idl_txn *txn,
         const struct qp_ids *q = shash_find_data(&wanted, key);
 
         if (q && !strcmp(row->kind, "qp")
-            && (is_old || has_details(row, q, get_details(&rows, q)))) {
+            && has_details(row, q, get_details(&rows, q))) {
             set_physical(row, q);
             shash_find_and_delete(&wanted, key);
         } else {
@@ -241,9 +239,7 @@ translations_sync(struct ovsdb_idl *idl, struct ovsdb_idl_txn *txn,
         pvrec_translation_set_kind(row, "qp");
         pvrec_translation_set_virtual_id(row, q->qpn);
         set_physical(row, q);
-        if (!is_old) {
-            set_details(row, q, get_details(&rows, q));
-        }
+        set_details(row, q, get_details(&rows, q));
     }
     shash_destroy(&wanted);
 }
