@@ -102,7 +102,6 @@ TESTSUITE_HELPERS = \
 	tests/support/trust_table.py \
 	tests/support/verbs_peer.py \
 	tests/support/vm_samples.py \
-	tests/system/abbreviations.py \
 	tests/system/agent/agent-abuse.py \
 	tests/system/agent/agent-client.py \
 	tests/system/agent/agent-peers.py \

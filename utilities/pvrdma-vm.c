@@ -294,12 +294,6 @@ parse_options(int argc, char *argv[])
         { "keeper", required_argument, NULL, OPT_KEEPER },
         { "help", no_argument, NULL, 'h' },
         { "version", no_argument, NULL, 'V' },
-
-        /* Abbreviations that were unambiguous in earlier releases. */
-        { "d", required_argument, NULL, OPT_DOORBELLS },
-        { "do", required_argument, NULL, OPT_DOORBELLS },
-        { "m", required_argument, NULL, OPT_MEMORY },
-        { "ma", required_argument, NULL, OPT_MAX_PAUSE },
         { NULL, 0, NULL, 0 },
     };
     const char *path = NULL;

@@ -78,18 +78,11 @@ bool
 port_wait_agent_runs(const char *base)
 {
     FILE *list = open_down_list(base);
+    bool runs = list && is_locked(list);
 
     if (list) {
-        bool locked = is_locked(list);
-
         fclose(list);
-        return locked;
     }
-
-    /* 'base' may be any directory: do not connect to strangers' sockets. */
-    char *key = xasprintf("%s/host.key", base);
-    bool runs = !access(key, F_OK) && any_port_answers(base);
-    free(key);
     return runs;
 }
 

@@ -8,8 +8,7 @@
  * =======================================================================
  *
  * A running agent locks the file '.down' beside the ports' directories (see
- * agent/port/down-list.h).  An older agent has no such file, and is recognized
- * by any port that answers.  A container may see neither.
+ * agent/port/down-list.h).  A container may not see that file.
  *
  * Place: pvrdma-run, before it looks up and checks its ports.
  *

@@ -26,7 +26,6 @@ VLOG_DEFINE_THIS_MODULE(pvrdma_status);
 
 /* Main thread only. */
 static struct agent_call *call;         /* In progress, or NULL. */
-static bool call_is_old;                /* It is pvrdma/port-status. */
 static char *token;                     /* Of the last changes, or NULL. */
 static long long int next_poll;         /* time_msec(). */
 
@@ -114,16 +113,6 @@ take_changes(struct json *json)
     return changed;
 }
 
-static void
-start_call(bool old)
-{
-    const char *argv[] = { token };
-
-    call_is_old = old;
-    call = agent_call_start(old ? "pvrdma/port-status" : "pvrdma/port-changes",
-                            token != NULL, argv, POLL_TIMEOUT_MS);
-}
-
 /* Polls the agent if that is 'wanted', that is, if there are ports.  Returns
  * true if its answer changed. */
 bool
@@ -132,8 +121,11 @@ agent_status_run(bool wanted)
     char *result, *error;
 
     if (!call && wanted && time_msec() >= next_poll) {
+        const char *argv[] = { token };
+
         next_poll = time_msec() + POLL_INTERVAL_MS;
-        start_call(false);
+        call = agent_call_start("pvrdma/port-changes", token != NULL, argv,
+                                POLL_TIMEOUT_MS);
     }
     if (!call || !agent_call_run(call, &result, &error)) {
         return false;
@@ -144,16 +136,12 @@ agent_status_run(bool wanted)
 
     struct json *json = result ? json_from_string(result) : NULL;
     bool changed = false;
-    if (json && !call_is_old) {
+    if (json) {
         changed = take_changes(json);
     } else {
         free(token);
         token = NULL;
-        if (!call_is_old && strstr(error, "pvrdma/port-changes")) {
-            start_call(true);   /* The agent of 0.1.0 lacks that command. */
-        } else {
-            changed = take_whole(json, error);
-        }
+        changed = take_whole(NULL, error);
     }
     free(result);
     free(error);

@@ -45,4 +45,4 @@ def check(daemon):
 
 check('ovs-pvrdmad')
 check('ovs-vswitchd')
-assert 'reply-format' not in appctl(OPTION, 'pvrdma/port-status')
+assert 'reply-format' not in appctl(OPTION, 'pvrdma/port-changes')

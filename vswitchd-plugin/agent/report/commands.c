@@ -150,13 +150,6 @@ run_command(struct unixctl_conn *conn, int argc, const char *argv[],
 }
 
 static void
-run_port_status(struct unixctl_conn *conn, int argc OVS_UNUSED,
-                const char *argv[] OVS_UNUSED, void *aux OVS_UNUSED)
-{
-    reply_json(conn, report_port_status());
-}
-
-static void
 run_port_changes(struct unixctl_conn *conn, int argc, const char *argv[],
                  void *aux OVS_UNUSED)
 {
@@ -174,8 +167,6 @@ commands_init(const struct ovs_view *view_)
         appctl_register(c->name, NULL, 0, c->max_args, run_command,
                         CONST_CAST(struct command *, c));
     }
-    appctl_register("pvrdma/port-status", "", 0, 0,
-                    run_port_status, NULL);
     appctl_register("pvrdma/port-changes", "[TOKEN]", 0, 1, run_port_changes,
                     NULL);
     health_init();

@@ -12,7 +12,6 @@
  *     pvrdma/channels [PORT]      who shares memory with whom
  *     pvrdma/ids [PORT]           namespaces and leased ids
  *     pvrdma/history              the last path changes
- *     pvrdma/port-status          for the switch plugin, JSON only
  *     pvrdma/port-changes [TOKEN] the same without idle ports
  *
  * Each builds one JSON value, which '--format=json' prints; without it, a

@@ -196,22 +196,6 @@ report_get_pinned(const struct uplink *u)
     return bytes;
 }
 
-/* Returns what the switch publishes in Interface:status and :statistics, by
- * port. */
-struct json *
-report_port_status(void)
-{
-    struct json *json = json_object_create();
-    const struct port *port;
-
-    REGISTRY_FOR_EACH_PORT (port) {
-        json_object_put(json, port->name, port_status(port));
-    }
-    uplinks_report_status(json, report_get_pinned);
-    roce_uplinks_report_status(json);
-    return json;
-}
-
 /* Returns a number that changes with any counter of 'port' and when its last
  * session ends. */
 static uint64_t
@@ -227,12 +211,13 @@ get_activity(const struct port *port)
     return 2 * n + (port->n_sessions != 0);
 }
 
-/* Returns what may have changed in report_port_status() since the answer that
- * had 'token', which may be NULL, as an object with these members:
+/* Returns what may have changed in the ports' status since the answer that had
+ * 'token', which may be NULL, as an object with these members:
  *
  *     token    for the next call
  *     whole    true if "ports" has all ports, false if it omits idle ones
- *     ports    as report_port_status()
+ *     ports    by port, what the switch publishes in Interface:status and
+ *              :statistics
  *
  * Only the latest token is known; any other one gets a whole answer. */
 struct json *
