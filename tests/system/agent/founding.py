@@ -104,7 +104,7 @@ def keys(name):
 def defaults_files():
     line = 'PVRDMA_CLUSTER="%s --raft-port=7"' % A
     for data in (line.encode() + b'\r\n', line.encode('utf-8-sig'),
-                 line.encode('utf-16'), b'export ' + line.encode(),
+                 b'export ' + line.encode(),
                  line.replace('"', '').encode() + b' # lab\n',
                  b"# it's\r\n" + line.replace(' ', ' \\\r\n').encode(),
                  line.replace('"', "'").replace('=', ' = ', 1).encode()):
@@ -112,6 +112,12 @@ def defaults_files():
             file.write(data)
         bad(call(A, 'start', '--defaults=defaults'),
             '--raft-port=7: the cluster uses port 6647')
+    for data, cause in ((line.encode('utf-16'), 'not text in UTF-8'),
+                        (line.encode('utf-16-le'), 'not text in UTF-8'),
+                        (line.replace('"', '\u201c').encode(), 'typographic')):
+        with open('defaults', 'wb') as file:
+            file.write(data)
+        bad(call(A, 'start', '--defaults=defaults'), cause)
     bad(call(A, 'start', '--defaults=' + os.devnull), 'has no line')
     for text, number in ((line + '\n  --private-key=k\n', 2),
                          ('# a\n\n%s\n%s\n' % (line, line), 3),
