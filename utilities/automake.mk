@@ -10,6 +10,7 @@ utilities_pvrdma_run_CPPFLAGS = -D_GNU_SOURCE -I$(srcdir)/lib \
 	-DPVRDMA_DEFAULT_RUNDIR='"$(OVS_RUNDIR_DEFAULT)"'
 utilities_pvrdma_run_CFLAGS = $(AM_CFLAGS)
 utilities_pvrdma_run_SOURCES = \
+	lib/base/installed.c \
 	lib/base/selinux.c \
 	lib/base/text.c \
 	utilities/run/elf-info.c \
@@ -370,7 +371,13 @@ dist_pkglibexec_SCRIPTS = \
 pkglibexec_SCRIPTS = $(OVSBUILDDIR)/utilities/ovs-vsctl
 pkgdata_DATA += $(OVSDIR)/vswitchd/vswitch.ovsschema
 
+# The Python expression for a script's '@root@'.  HERE is the script's folder.
+# The value is None in a build tree, or else what precedes the configured
+# folders, since an installed tree may have been moved as a whole.
+PV_ROOT = None if os.path.exists(HERE + "/../config.status") \
+	else HERE.rpartition("$(pkglibexecdir)")[0] or HERE.rpartition("$(bindir)")[0]
 PV_SUBST = sed \
+	-e 's,.@root[@].,$(PV_ROOT),' \
 	-e 's,@PYTHON3[@],$(PYTHON3),g' \
 	-e 's,@VERSION[@],$(VERSION),g' \
 	-e 's,@bindir[@],$(bindir),g' \
@@ -393,6 +400,9 @@ utilities/pvrdma-sandbox: pvrdma-commit.h
 	commit=$$(grep -o 'Commit [-0-9a-z]*' pvrdma-commit.h || :) && \
 	$(PV_SUBST) -e "s,@COMMIT_LINE[@],$$commit," $(srcdir)/$@.in > $@.tmp && \
 	chmod a+x $@.tmp && mv $@.tmp $@
+
+tooldir = $(pkgdatadir)/tool
+dist_tool_DATA = utilities/tool/__init__.py
 
 clusterdir = $(pkgdatadir)/cluster
 dist_cluster_DATA = \

@@ -28,6 +28,8 @@ noinst_LTLIBRARIES += libpvrdma-settings.la
 libpvrdma_settings_la_CPPFLAGS = $(AGENT_CPPFLAGS)
 libpvrdma_settings_la_SOURCES = \
 	lib/wire/doorbells.c \
+	lib/base/installed.c \
+	lib/base/installed.h \
 	lib/base/text.c \
 	vswitchd-plugin/common/data-probe.c \
 	vswitchd-plugin/common/data-probe.h \

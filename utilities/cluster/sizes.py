@@ -1,14 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
 # Copyright (c) 2026 The ovs-pvrdma authors.
-"""The limits of the files that an operator gives, and of messages.
+"""The limits of the files that an operator gives.
 
 Documentation/ref/limits.rst has them in a table."""
 import os
 import stat
 from typing import NamedTuple
-
-MAX_MESSAGE_SIZE = 8192
-END_SIZE = 256                  # What shorten() keeps of each end.
 
 
 class Limit(NamedTuple):
@@ -45,11 +42,3 @@ def check(path: str, limit: Limit) -> None:
         raise ValueError(f'it is not a regular file; {limit.remedy}')
     if status.st_size > limit.size:
         raise ValueError(limit.refusal())
-
-
-def shorten(text: str) -> str:
-    """Keeps the ends of a huge message, which have object and remedy."""
-    if len(text) <= MAX_MESSAGE_SIZE:
-        return text
-    return (f'{text[:END_SIZE]}[... {len(text) - 2 * END_SIZE} characters '
-            f'left out ...]{text[-END_SIZE:]}')

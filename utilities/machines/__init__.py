@@ -5,23 +5,21 @@
 This module has what all others use: failures, commands and waiting."""
 import contextlib
 import os
-import shutil
 import subprocess
 import time
 from pathlib import Path
 from typing import Callable, Iterator, Optional, Sequence, TypeVar, Union
 
+import tool
+
 # Generous, since emulated machines share the processors.
 TIMEOUT_S = int(os.environ.get('PVRDMA_VMS_TIMEOUT', '120'))
 TOOL_TIMEOUT_S = 1800
-PATH = '/usr/bin:/usr/sbin:/bin:/sbin'
+PATH = tool.SYSTEM_PATH
 
 T = TypeVar('T')
 Word = Union[str, Path]
-
-
-class Unavailable(Exception):
-    """This machine lacks something that booting needs."""
+Unavailable = tool.Unavailable  # This machine lacks what booting needs.
 
 
 class Failure(Exception):
@@ -46,10 +44,7 @@ def step(title: str) -> Iterator[None]:
 
 
 def find_tool(name: str, package: str) -> str:
-    path = shutil.which(name, path=PATH)
-    if path is None:
-        raise Unavailable(f'{name} is missing: install the package {package}')
-    return path
+    return tool.find_program(name, package, PATH)
 
 
 def output(*command: Word, cwd: Optional[Path] = None,

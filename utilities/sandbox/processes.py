@@ -8,12 +8,13 @@ that at the end everything can be taken down by pid, and nothing else.
 """
 import ctypes
 import os
-import shutil
 import signal
 import socket
 import subprocess
 import sys
 import time
+
+from tool import Unavailable, find_program
 
 START_TIMEOUT_S = 60
 STOP_TIMEOUT_S = 10
@@ -153,12 +154,10 @@ def end_in_networks(inodes):
 
 def stock(name):
     """Path of one of Open vSwitch's own programs."""
-    path = shutil.which(name, path=os.environ.get('PATH', '')
-                        + ':/usr/sbin:/usr/bin:/sbin')
-    if path is None:
-        raise Error('%s is missing: install the package openvswitch-common'
-                    % name)
-    return path
+    try:
+        return find_program(name, 'openvswitch-common')
+    except Unavailable as error:
+        raise Error(error) from None
 
 
 def run_tool(command, env=None, namespace=None):

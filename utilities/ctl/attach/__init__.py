@@ -22,6 +22,8 @@ import sys
 from pathlib import Path
 from typing import Optional, Union
 
+from tool import shorten
+
 Word = Union[str, Path]
 Result = subprocess.CompletedProcess[str]
 
@@ -30,8 +32,6 @@ SOCKET_DIR = Path('/run/pvrdma-vm')     # Of the unit pvrdma-vm@.
 # A port's name that is also an instance of a unit, without escapes.
 PORT_NAME = re.compile(r'[A-Za-z0-9_][A-Za-z0-9_.:-]{0,62}')
 
-MAX_MESSAGE_SIZE = 8192
-END_SIZE = 256                  # What shorten() keeps of each end.
 
 
 class Error(Exception):
@@ -42,14 +42,6 @@ def printable(text: str) -> str:
     """Escapes control characters, since names come from others."""
     return re.sub(r'[\x00-\x09\x0b-\x1f\x7f-\x9f]',
                   lambda match: f'\\x{ord(match[0]):02x}', text)
-
-
-def shorten(text: str) -> str:
-    """Keeps the ends of a huge message, which have object and remedy."""
-    if len(text) <= MAX_MESSAGE_SIZE:
-        return text
-    return (f'{text[:END_SIZE]}[... {len(text) - 2 * END_SIZE} characters '
-            f'left out ...]{text[-END_SIZE:]}')
 
 
 def complain(program: str, text: str) -> None:

@@ -11,6 +11,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/installed.h"
 #include "ctl/base/pvctl-options.h"
 #include "svec.h"
 #include "util.h"
@@ -38,21 +39,12 @@ const struct ctl_command_syntax attach_commands[] = {
 char *
 attach_find_program(void)
 {
-    char *self = follow_symlinks("/proc/self/exe");
-    char *dir = dir_name(self);
-    char *path = xasprintf("%s/" PROGRAM, dir);
+    char *path = installed_find(PROGRAM, PVRDMA_BINDIR,
+                                PVRDMA_PKGLIBEXECDIR "/" PROGRAM);
 
-    if (access(path, F_OK)) {
-        int n_root = (int) strlen(dir) - (int) strlen(PVRDMA_BINDIR);
-
-        if (n_root < 0 || strcmp(dir + n_root, PVRDMA_BINDIR) != 0) {
-            n_root = 0;
-        }
-        free(path);
-        path = xasprintf("%.*s" PVRDMA_PKGLIBEXECDIR "/" PROGRAM, n_root, dir);
+    if (!path) {
+        out_of_memory();
     }
-    free(dir);
-    free(self);
     return path;
 }
 

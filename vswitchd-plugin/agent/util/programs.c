@@ -5,11 +5,9 @@
 
 #include "agent/util/programs.h"
 
-#include <limits.h>
 #include <stdlib.h>
-#include <string.h>
-#include <unistd.h>
 
+#include "base/installed.h"
 #include "util.h"
 
 /* Returns the path of the program 'name', malloc()ed.  In a build tree it is
@@ -18,26 +16,16 @@
 static char *
 find(const char *name, const char *built, const char *installed)
 {
-    const size_t sbin_len = strlen(PVRDMA_SBINDIR);
-    char self[PATH_MAX] = "";
-    char *slash = (readlink("/proc/self/exe", self, sizeof self - 1) > 0
-                   ? strrchr(self, '/') : NULL);
-    size_t root_len = 0;
+    char *beside = xasprintf("%s%s", built, name);
+    char *usual = xasprintf("%s/%s", installed, name);
+    char *path = installed_find(beside, PVRDMA_SBINDIR, usual);
 
-    if (slash) {
-        size_t dir_len = slash - self;
-
-        *slash = '\0';
-        char *beside = xasprintf("%s/%s%s", self, built, name);
-        if (!access(beside, X_OK)) {
-            return beside;
-        }
-        free(beside);
-        if (dir_len > sbin_len && !strcmp(slash - sbin_len, PVRDMA_SBINDIR)) {
-            root_len = dir_len - sbin_len;
-        }
+    if (!path) {
+        out_of_memory();
     }
-    return xasprintf("%.*s%s/%s", (int) root_len, self, installed, name);
+    free(usual);
+    free(beside);
+    return path;
 }
 
 /* For a program of pkglibexecdir. */
