@@ -107,11 +107,13 @@
   <dl>
     <dt><code>options</code>, <code>features</code>: map of strings</dt>
     <dd>
-      What later versions add without a change of the schema.  Readers ignore
-      keys that they do not know.
+      Settings and capabilities.  Readers ignore keys that they do not know.  A
+      new fact gets a column instead.
     </dd>
     <dt><code>external_ids</code>: map of strings</dt>
-    <dd>For whoever integrates the switch with other systems; not looked at.
+    <dd>
+      For whoever integrates the switch with other systems.  The project's own
+      programs read only the keys that a table below describes.
     </dd>
     <dt><code>vlan</code>: integer, 0 to 4095</dt>
     <dd>0 is untagged.</dd>

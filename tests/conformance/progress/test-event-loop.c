@@ -20,6 +20,7 @@
 #include "frontend/libibverbs/loop.h"
 #include "support/cunit-run.h"
 #include "support/fake-agent/fake-agent.h"
+#include "support/skip.h"
 #include "verbs/device-private.h"
 
 #define N_PAIRS 4
@@ -386,9 +387,9 @@ test_loop_gathers_replies(void)
     CU_ASSERT_EQUAL(n_gathered, 3);
 }
 
-/* Prompt calls must give the loop its lane again.  Gives up on a processor
+/* Prompt calls must give the loop its lane again.  Returns false on a processor
  * that is too slow to make them, as an emulated one is. */
-static void
+static bool
 win_lane_back(void)
 {
     uint64_t left_ns = clock_now_ns();
@@ -403,6 +404,7 @@ win_lane_back(void)
         left_ns = clock_now_ns();
         handle(0);
     }
+    return lane_is_of_loop(get_lane());
 }
 
 /* Each round has a few messages, and then a handler of 2 ms. */
@@ -423,9 +425,7 @@ test_loop_that_is_often_away_keeps_no_lane(void)
     }
 
     /* Over TCP this thread would pause for the ACKs of its sends. */
-    if (get_lane()->ring) {
-        win_lane_back();
-    }
+    SKIP_IF(get_lane()->ring && !win_lane_back(), "a processor that is slow");
 }
 
 /* End 1 polls, and is away after each message.  A try is spoilt if the

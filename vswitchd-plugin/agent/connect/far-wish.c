@@ -764,7 +764,8 @@ far_wish_handle_wish(const char *host, const struct json *params)
     parse_wish(host, params, &new);
     far_wish_destroy(far_wish_lookup(host, new.bridge, new.end.port, new.qpn));
     if (!far_share_take(&share, host, MAX_FAR_WISHES)) {
-        VLOG_WARN_RL(&rl, "host %s: too many wishes", host);
+        VLOG_WARN_RL(&rl, "host %s: too many connection requests; further "
+                     "ones wait", host);
         return;
     }
     struct far_wish *fw = xmemdup(&new, sizeof new);
