@@ -25,7 +25,7 @@ WRAP_AGENT = -Wl,--wrap=listen,--wrap=jsonrpc_create_reply
 
 # The parsers of settings, for the agent, the switch and pvrdma-ctl.
 noinst_LTLIBRARIES += libpvrdma-settings.la
-libpvrdma_settings_la_CPPFLAGS = $(AGENT_CPPFLAGS)
+libpvrdma_settings_la_CPPFLAGS = $(AGENT_CPPFLAGS) -D_GNU_SOURCE
 libpvrdma_settings_la_SOURCES = \
 	lib/wire/doorbells.c \
 	lib/base/installed.c \

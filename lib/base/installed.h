@@ -7,8 +7,8 @@
 /* Where a program finds the project's other files.
  * ================================================
  *
- * It runs from a build tree, or from an installed tree that may have been moved
- * to another root. */
+ * It runs from a build tree, or from an installed tree that may have been
+ * moved to another root. */
 
 char *installed_find(const char *built, const char *own_dir,
                      const char *installed);

@@ -13,8 +13,8 @@
  *
  * A gateway speaks the version of its own release, and outlives an upgrade of
  * the agent.  In version 2 (0.8.0) a configuration lacks all from 'room' to
- * 'nqn', no route 'is_ending', a status lacks 'nqn', and a link is shorter.  Such
- * a gateway says version 1, without links, until it is configured.
+ * 'nqn', no route 'is_ending', a status lacks 'nqn', and a link is shorter.
+ * Such a gateway says version 1, without links, until it is configured.
  *
  * Integers are in host order, and addresses are GIDs.
  *
@@ -129,8 +129,9 @@ gateway_msg_is_known(uint32_t version)
 static inline size_t
 gateway_link_size(uint32_t version)
 {
-    return version < GATEWAY_MSG_FENCES ? offsetof(struct gateway_link, n_bytes)
-                                        : sizeof(struct gateway_link);
+    return version < GATEWAY_MSG_FENCES
+           ? offsetof(struct gateway_link, n_bytes)
+           : sizeof(struct gateway_link);
 }
 
 static inline uint64_t

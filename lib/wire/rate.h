@@ -13,7 +13,8 @@
  * and sends when the interval begins.  Senders are thus served in the order in
  * which they asked, however often they look.
  *
- * The agent sends RATE before each reply to ATTRS, except to a reader of sysfs.
+ * The agent sends RATE before each reply to ATTRS, except to a reader of
+ * sysfs.
  *
  * Trust: any session of the port can write the bucket, and so slow its port or
  * lift the limit for the sessions that cooperate.  The agent only displays

@@ -24,8 +24,8 @@ def parse_version(text: str) -> list[int]:
 
 def version_of(file: str) -> list[int]:
     """'file' is a schema, or a saved database."""
-    return parse_version(output(
-        'ovsdb-tool', 'db-version' if are_in(file) else 'schema-version', file))
+    command = 'db-version' if are_in(file) else 'schema-version'
+    return parse_version(output('ovsdb-tool', command, file))
 
 
 def select(file: str, table: str) -> list[Json]:

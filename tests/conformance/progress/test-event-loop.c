@@ -387,8 +387,8 @@ test_loop_gathers_replies(void)
     CU_ASSERT_EQUAL(n_gathered, 3);
 }
 
-/* Prompt calls must give the loop its lane again.  Returns false on a processor
- * that is too slow to make them, as an emulated one is. */
+/* Prompt calls must give the loop its lane again.  Returns false on a
+ * processor that is too slow to make them, as an emulated one is. */
 static bool
 win_lane_back(void)
 {

@@ -258,9 +258,9 @@ ask_target(struct fake_agent *agent, struct request *r, struct fake_session *s,
               : may_come ? BINDING_QP_ABSENT : BINDING_QP_GONE,
     };
     const struct binding_peer asker = describe_peer(agent, NULL, r);
-    unsigned int actions
-        = target ? step(agent, target, r, e)
-                 : binding_step(&(struct binding) { BINDING_NONE }, &asker, &e);
+    struct binding none = { BINDING_NONE };
+    unsigned int actions = target ? step(agent, target, r, e)
+                                  : binding_step(&none, &asker, &e);
 
     if (actions & BINDING_EVALUATE) {
         actions = step(agent, target, r, e);    /* It is held now. */
@@ -471,7 +471,8 @@ fake_agent_call_all_back(struct fake_agent *agent)
 {
     pthread_mutex_lock(&agent->mutex);
     FOR_EACH_REQUEST (r, agent) {
-        step_alone(agent, r, NULL, &(struct binding_event) { BINDING_ABANDON });
+        step_alone(agent, r, NULL,
+                   &(struct binding_event) { BINDING_ABANDON });
         answer(r, PORT_ANSWER_WAITING, PORT_ANSWER_AGAIN, "");
     }
     pthread_mutex_unlock(&agent->mutex);

@@ -277,7 +277,7 @@ direct_dial(struct session *s, const struct tunnel_purpose *purpose,
             const struct direct_offer *offer OVS_UNUSED,
             direct_done_func *done)
 {
-    direct_listen(s, purpose, false, NULL, done);
+    direct_listen(s, purpose, NULL, done);
 }
 
 /* The tests. */

@@ -8,7 +8,6 @@
 #include <errno.h>
 
 #include "agent/port/session.h"
-#include "openvswitch/dynamic-string.h"
 #include "openvswitch/vlog.h"
 #include "timeval.h"
 
@@ -63,12 +62,4 @@ outdated_refuses_connect(struct session *s, const struct port_msg_connect *msg)
     port_msg_init(&answer.hdr, PORT_MSG_ANSWER, sizeof answer, 0);
     session_send(s, &answer, sizeof answer, NULL, 0);
     return true;
-}
-
-void
-outdated_put_warning(const struct port *port, struct ds *ds)
-{
-    if (port->outdated[0] && time_msec() < port->outdated_until) {
-        ds_put_format(ds, "%s%s", ds->length ? ".  " : "", port->outdated);
-    }
 }

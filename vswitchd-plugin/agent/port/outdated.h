@@ -8,15 +8,13 @@
  * ================================================
  *
  * A library up to 0.5.0 shows by its HELLO, and one of 0.6.0 by its CONNECT.
- * The agent refuses those messages.  The port then has a warning that names the
- * process and the remedy, for ten minutes after the last refusal.
+ * The agent refuses those messages.  The port then has a warning that names
+ * the process and the remedy, for ten minutes after the last refusal.
  *
  * Place: agent/handlers.c and agent/connect/connect-msg.c. */
 
 #include <stdbool.h>
 
-struct ds;
-struct port;
 struct port_msg_connect;
 struct port_msg_hello;
 struct session;
@@ -25,6 +23,5 @@ bool outdated_refuses_hello(const struct session *,
                             const struct port_msg_hello *);
 bool outdated_refuses_connect(struct session *,
                               const struct port_msg_connect *);
-void outdated_put_warning(const struct port *, struct ds *);
 
 #endif /* agent/port/outdated.h */

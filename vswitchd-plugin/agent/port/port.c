@@ -17,7 +17,6 @@
 #include "agent/config/complaints.h"
 #include "agent/config/ovs-view.h"
 #include "agent/config/vm-user.h"
-#include "agent/port/outdated.h"
 #include "agent/port/port-memory.h"
 #include "agent/port/port-socket.h"
 #include "agent/port/session.h"
@@ -542,8 +541,10 @@ void
 port_put_warning(const struct port *port, struct json *object)
 {
     char *complaints = complaints_of_port(port->bridge, port->name);
-    const char *parts[] = { port->path.hold, port->separation.warning,
-                            complaints };
+    const char *parts[] = {
+        port->path.hold, port->separation.warning, complaints,
+        time_msec() < port->outdated_until ? port->outdated : NULL,
+    };
     struct ds ds = DS_EMPTY_INITIALIZER;
 
     for (size_t i = 0; i < ARRAY_SIZE(parts); i++) {
@@ -552,7 +553,6 @@ port_put_warning(const struct port *port, struct json *object)
         }
     }
     rate_limit_put_warning(port, &ds);
-    outdated_put_warning(port, &ds);
     undone_put_warning(port->bridge, port->name, &ds);
     if (ds.length) {
         json_object_put_string(object, "warning", ds_cstr(&ds));
