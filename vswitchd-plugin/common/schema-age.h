@@ -33,7 +33,8 @@ schema_version_is_refused(const char *version)
     return strverscmp(version, SCHEMA_OLDEST) < 0;
 }
 
-/* The same for an 'idl' that is connected, which does not know the version. */
+/* The same for an 'idl' that is connected, which does not know the version.
+ * It must monitor the table: it knows nothing of the others. */
 static inline bool
 schema_is_refused(const struct ovsdb_idl *idl)
 {
