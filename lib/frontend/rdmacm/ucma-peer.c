@@ -62,14 +62,15 @@ ucma_data_size(const struct ucma_id *id, enum cm_msg_kind kind)
 }
 
 /* Puts the private data of 'msg' into 'event' of 'id', as far as 'id' has room
- * for it. */
+ * for it.  A gateway gets the target too, which is behind that room. */
 static void
 put_private_data(struct ucma_event *event, const struct ucma_id *id,
                  const struct cm_msg *msg)
 {
     struct rdma_ucm_conn_param *conn = &event->resp.param.conn;
     struct rdma_ucm_ud_param *ud = &event->resp.param.ud;
-    uint8_t size = ucma_data_size(id, msg->kind);
+    uint8_t size = msg->flags & CM_MSG_REDIRECTED
+                   ? msg->private_size : ucma_data_size(id, msg->kind);
     uint8_t n = size < msg->private_size ? size : msg->private_size;
 
     if (ucma_is_datagram(id)) {
