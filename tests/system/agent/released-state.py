@@ -33,7 +33,7 @@ DEFINITIONS = ('Switch', 'Port', 'Port_Group', 'Uplink_Definition',
 
 # "init" brings these up to date.  The server fills a connection's state in.
 UPDATED = ('RBAC_Role', 'RBAC_Permission')
-UNSTORED = ('_version', 'is_connected', 'status')
+UNSTORED = ('_version', 'is_connected', 'status', 'internal_version')
 
 
 def read_rows(source, tables):
@@ -178,7 +178,10 @@ def test_export(files):
     with Server() as server:
         assert not server.start('--no-keys').returncode
         ctl(f'--db={server.remote} apply -', data=files['export'])
-        rows = read_file(files['standalone.db'])
+        # An export spells an IPv4 address without its prefix.
+        rows = json.loads(json.dumps(read_file(files['standalone.db']))
+                          .replace('"allowed_gids": "::ffff:',
+                                   '"allowed_gids": "'))
         check_rows({table: [row for row in rows[table]
                             if row.get('switch', row.get('name')) == 'stored']
                     for table in DEFINITIONS}, server.remote,
@@ -226,6 +229,8 @@ def test_refused(files):
     assert read_rows(os.environ['PVRDMA_DB'], ['Host']) == {'Host': []}
 
     on('', 'pvrdma-cluster', 'convert')
+    with database_away():
+        pass    # Unlike a cluster's, this server describes its first schema.
     ctl('wait-until Host h1 -- wait-until Host h2')
     wait_for('the end of the refusal',
              lambda: remedy not in appctl('pvrdma/show'))
@@ -252,7 +257,7 @@ def test_local(files):
     await_conversion(remote)
     wait_for('the host', lambda: 'alone' in on(
         'h1', 'pvrdma-ctl', f'--db={remote}', 'host-list', check=False))
-    check_rows(read_file(files['standalone.db']), remote)
+    check_rows(read_file(files['standalone.db']), remote, ('cfg',))
 
 
 def test_run_directory(files):

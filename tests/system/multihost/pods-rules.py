@@ -269,15 +269,20 @@ def test_profile():
 
 def test_database_file():
     file, schema = Path('conf.db'), Path('schema')
-    schema.write_text('{"name": "Kept", "tables": {}}')
+    tables = {'T': {'columns': {'c': {'type': 'string'}}}}
+    schema.write_text(json.dumps({'name': 'D', 'version': '1.0.0',
+                                  'tables': tables}))
     ensure_database(file, schema)
+    empty = file.read_bytes()
+    on('', 'ovsdb-tool', 'transact', file, json.dumps(
+        ['D', {'op': 'insert', 'table': 'T', 'row': {'c': 'kept'}}]))
     whole = file.read_bytes()
-    schema.write_text('{"name": "New", "tables": {}}')
-    for data, name in ((b'', 'New'), (whole[:-9], 'New'), (whole, 'Kept'),
-                       (whole + whole[:20], 'Kept')):
+    schema.write_text(schema.read_text().replace('1.0.0', '1.1.0'))
+    for data in b'', empty[:-9], whole, whole + whole[:20]:
         file.write_bytes(data)
         ensure_database(file, schema)
-        assert on('', 'ovsdb-tool', 'db-name', file).strip() == name
+        assert on('', 'ovsdb-tool', 'db-version', file).strip() == '1.1.0'
+        assert (b'kept' in file.read_bytes()) == data.startswith(whole)
 
 
 run_tests(globals(), sys.argv[1:])

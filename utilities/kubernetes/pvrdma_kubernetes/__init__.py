@@ -102,6 +102,11 @@ def ensure_database(file: Path, schema: Path) -> None:
     if not file.exists():
         run('ovsdb-tool', 'create', file, schema)
     elif run('ovsdb-tool', 'needs-conversion', file, schema).strip() == 'yes':
+        # Unlike the server, the tool refuses a last record that is torn.  Each
+        # record has two lines.
+        lines = file.read_bytes().split(b'\n')[:-1]
+        os.truncate(file, sum(len(line) + 1
+                              for line in lines[:len(lines) // 2 * 2]))
         run('ovsdb-tool', 'convert', file, schema)
 
 

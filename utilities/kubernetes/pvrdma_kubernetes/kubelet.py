@@ -182,8 +182,8 @@ class Registrar:
         time.sleep(SETTLE_S)
 
     def hand_back(self) -> None:
-        """Registers the earlier plugin, since this process ends before it.
-        One of release 0.5.0 would not do that by itself."""
+        """Registers the earlier plugin, since this process ends before
+        it."""
         for path in filter(is_served, self.find_others()):
             with contextlib.suppress(Problem):
                 announce(path)
