@@ -519,8 +519,13 @@ channel_handle_bound(void *device_, const struct port_msg_bound *msg)
     }
     if (channel) {
         bool dropped = set_peer_binding(qp, msg->peer_binding);
+        bool was_bound = qp->bound;
 
         follow_bound(device, qp, channel, msg);
+        if (!was_bound && qp->bound && msg->hdr.flags & PORT_BOUND_MOVE) {
+            /* An adapter has refused it.  The agent awaits its arrival. */
+            channel_wish(device, qp);
+        }
         if (qp->bound && qp_move(qp)->state != QP_MOVE_ASKED) {
             arrival_end(qp, NULL);
         }

@@ -161,7 +161,7 @@ def test_others_wishes():
 
 def test_moves():
     add_uplinks()
-    with Dialogue(0, pm.HCA, high=1) as d:
+    with Dialogue(0, pm.HCA) as d:
         d.host.say('wish', **d.wish(hca=True))
         (tcp, own_tcp), (hca, own_hca) = d.open(), d.open(**UPLINK)
         own = dict(own_hca, qpn=d.guest.qpn, peer_qpn=QPN)
@@ -173,7 +173,8 @@ def test_moves():
         for news in FAILED, UNFIT, dict(UNFIT, state=7):
             d.guest.say('hca-qp', **own, **news)
             d.host.say('hca-qp', **hca, **d.qpns, **news)
-            assert d.effects() <= {'hca-qp', 'guest hca-qp'}
+            assert d.effects() <= {'hca-qp', 'guest hca-qp', 'guest bound'}
+            assert d.guest.word('bound', 2) == own_tcp['channel']
         d.guest.say('connect', **d.peer, **own_tcp)
         assert d.effects() == {'wish'} and d.host.last['wish']['hca']
         assert is_moved(d, hca)
@@ -183,9 +184,12 @@ def test_moves():
                     peer_qpn=near['peer_qpn'])
         assert not d.effects()
         d.guest_says('hca-qp', 'hca-qp', dict(own, **UNFIT))
-        assert not is_moved(d, hca) and not is_bound(d, hca)
+        assert not is_moved(d, hca)
 
-    with Dialogue(0, pm.HCA, high=1) as d:
+        # A driver that has missed "bound" must get it, or neither can leave.
+        assert is_bound(d, hca)
+
+    with Dialogue(0, pm.HCA) as d:
         wish = d.wish(hca=True)
         claim(d, d.open(**UPLINK)[1])
         d.host_says('open', 'opened', d.opening())
@@ -196,7 +200,7 @@ def test_moves():
 def test_ipsec():
     add_uplinks()
     vsctl('set Interface u1 options:bypass-ipsec=false', host='h1')
-    with Dialogue(0, pm.HCA, high=1) as d:
+    with Dialogue(0, pm.HCA) as d:
         d.host.say('wish', **d.wish(hca=True))
         hca, _ = d.open(**UPLINK)
         assert is_bound(d, hca) and is_moved(d, hca)

@@ -18,7 +18,9 @@
     KIND(CONNECT) KIND(DISCONNECT) \
     /* To an endpoint. */ \
     KIND(CHANNEL) KIND(BOUND) KIND(AGAIN) KIND(REVOKE_QP) KIND(REVOKE) \
-    KIND(AGREED) KIND(AGENT_GONE) \
+    KIND(AGREED) KIND(AGENT_GONE) KIND(SAY_AGAIN) \
+    /* To an agent, and on to the other one: an enum model_trouble. */ \
+    KIND(TROUBLE) \
     /* Between agents. */ \
     KIND(WISH) KIND(UNWISH) KIND(BIND) KIND(BIND_REPLY) KIND(UNBIND) \
     KIND(AWAIT) KIND(MOVE) KIND(OPEN) KIND(OPENED) KIND(CLOSE)
@@ -30,6 +32,7 @@ enum kind { NOTHING, KINDS(AS_CONSTANT) };
 enum flag {
     TRAVELS = 1 << 0, UNTOUCHED = 1 << 1, HELLO = 1 << 2, MOVES = 1 << 3,
     PEER_GONE = 1 << 4, OFFLOADED = 1 << 5, RESUMED = 1 << 6,
+    SHUNS_ADAPTER = 1 << 7,
 };
 
 #define MESSAGE(...) ((struct model_message) { __VA_ARGS__ })
@@ -60,6 +63,12 @@ has(uint8_t set, uint8_t id)
     return id && id != DEAD && set >> id & 1;
 }
 
+static bool
+is_adapter(const struct model *m, uint8_t id)
+{
+    return id != DEAD && m->channels[id].path == MODEL_ADAPTER;
+}
+
 /* --- Endpoints, as lib/path/channel.c --- */
 
 static void
@@ -83,6 +92,12 @@ request_anew(struct model_side *side, uint8_t flags)
 }
 
 static void
+tell_trouble(struct model_side *side, uint8_t channel)
+{
+    push(&side->to_agent, MESSAGE(TROUBLE, channel, .more = side->qp.trouble));
+}
+
+static void
 handle_bound(struct model_side *side, const struct model_message *m)
 {
     struct model_qp *qp = &side->qp;
@@ -90,6 +105,9 @@ handle_bound(struct model_side *side, const struct model_message *m)
     if (!m->channel && qp->channel) {
         qp->travels = true;
         qp->channel = qp->goal = 0;
+    } else if (m->flags & OFFLOADED && qp->trouble == MODEL_REFUSED) {
+        qp->channel = m->flags & MOVES ? qp->channel : 0;
+        tell_trouble(side, m->channel);
     } else if (has(qp->channels, m->channel)) {
         qp->peer_number = m->other;
         if (m->flags & MOVES && has(qp->channels, qp->channel)) {
@@ -98,15 +116,21 @@ handle_bound(struct model_side *side, const struct model_message *m)
                 request(side, qp->channel, 0);
             }
         } else if (qp->channel != m->channel) {
+            if (!qp->channel && qp->trouble && m->flags & OFFLOADED) {
+                tell_trouble(side, m->channel);
+            }
             qp->channel = m->channel;
             qp->goal = 0;
             qp->travels = false;
+            if (m->flags & MOVES) {
+                request(side, qp->channel, 0);
+            }
         }
     }
 }
 
 static void
-run_endpoint(struct model_side *side)
+run_endpoint(const struct model *model, struct model_side *side)
 {
     const struct model_message m = pop(&side->to_qp);
     struct model_qp *qp = &side->qp;
@@ -125,6 +149,13 @@ run_endpoint(struct model_side *side)
         if (qp->channel == m.channel) {
             qp->has_failed |= !(m.flags & PEER_GONE);
             qp->channel = DEAD;
+        }
+    } else if (m.kind == TROUBLE) {     /* The peer's adapter refuses it. */
+        qp->channel = qp->channel == m.channel ? 0 : qp->channel;
+        qp->goal = qp->goal == m.channel ? 0 : qp->goal;
+    } else if (m.kind == SAY_AGAIN) {
+        if (qp->trouble && is_adapter(model, qp->channel)) {
+            tell_trouble(side, qp->channel);
         }
     } else if (m.kind == AGREED) {
         qp->is_leaving = true;
@@ -167,11 +198,20 @@ get_peer_session(const struct model *m, int s)
            : m->is_local ? m->sides[!s].agent.session : a->peer.other;
 }
 
+/* As wish_why_no_hca(). */
+static bool
+shuns_adapter(const struct binding *b)
+{
+    return b->adapter == BINDING_ADAPTER_UNFIT || binding_has_lost_adapter(b)
+           || b->state == BINDING_MIGRATING;
+}
+
+/* Describes the channel as leading to the peer. */
 static struct binding_channel
 describe(const struct model *m, int s, uint8_t id)
 {
     const struct model_agent *a = &m->sides[s].agent;
-    bool is_offloaded = m->channels[id].is_offloaded;
+    bool is_offloaded = is_adapter(m, id);
 
     if (!has(a->open | a->opening, id)) {
         return (struct binding_channel) { 0 };
@@ -179,8 +219,7 @@ describe(const struct model *m, int s, uint8_t id)
     return (struct binding_channel) {
         id, is_offloaded,
         has(a->open, id) && m->channels[id].sessions[!s]
-                            == get_peer_session(m, s)
-        && !(is_offloaded && a->binding.state == BINDING_MIGRATING) };
+                            == get_peer_session(m, s) };
 }
 
 static struct binding_peer
@@ -201,7 +240,9 @@ get_peer(const struct model *m, int s)
     return (struct binding_peer) {
         .role = s ? BINDING_FOLLOWER : BINDING_DRIVER, .state = wish->more,
         .channel = describe(m, s, wish->channel),
-        .number = wish->number, .is_pair = wish->kind,
+        .number = wish->number,
+        .is_pair = wish->kind && !(m->keeps_channels
+                                   && m->sides[s].agent.knows_revocation),
         .is_elsewhere = own->channel && get_peer_session(m, s) != wish->other,
         .is_untouched = wish->flags & UNTOUCHED,
         .is_offloaded = wish->flags & OFFLOADED,
@@ -218,6 +259,9 @@ send_wish(struct model *m, int s, uint8_t flags)
 
     if (b->state == BINDING_MIGRATING && b->past == BINDING_UNTOUCHED) {
         flags |= UNTOUCHED;
+    }
+    if (b->adapter == BINDING_ADAPTER_UNFIT || b->state == BINDING_MIGRATING) {
+        flags |= SHUNS_ADAPTER;
     }
     send_to_peer(m, s, MESSAGE(
         WISH, b->channel, b->number, a->session,
@@ -236,14 +280,14 @@ give_channel(struct model *m, int s, uint8_t id)
 /* Returns the open channel of that kind to the peer of side 's'; or 0, and it
  * is being opened. */
 static uint8_t
-get_channel(struct model *m, int s, bool is_offloaded)
+get_channel(struct model *m, int s, enum model_path path)
 {
     struct model_agent *a = &m->sides[s].agent;
     uint8_t far = get_peer_session(m, s);
 
     FOR_EACH_CHANNEL (id, a->open | a->opening) {
         if (m->channels[id].sessions[!s] == far
-            && m->channels[id].is_offloaded == is_offloaded
+            && m->channels[id].path == path
             && (!m->is_local || has(m->sides[!s].agent.open, id))) {
             return has(a->open, id) ? id : 0;
         }
@@ -253,7 +297,7 @@ get_channel(struct model *m, int s, bool is_offloaded)
     ovs_assert(id < MODEL_MAX_CHANNELS);
     m->channels[id].sessions[s] = a->session;
     m->channels[id].sessions[!s] = far;
-    m->channels[id].is_offloaded = is_offloaded;
+    m->channels[id].path = path;
     if (m->is_local) {
         give_channel(m, 0, id);
         give_channel(m, 1, id);
@@ -270,19 +314,44 @@ step_on(struct model *m, int s, enum binding_event_kind kind, uint8_t id)
     return step(m, s, (struct binding_event) { kind, describe(m, s, id) });
 }
 
-/* Only a lost uplink moves a pair here. */
+/* Returns the path for the pair, as far as side 's' knows. */
+static enum model_path
+choose_path(const struct model *m, int s)
+{
+    const struct model_agent *a = &m->sides[s].agent;
+    bool peer_may = a->binding.is_offloaded
+                    || (a->peer.kind && !(a->peer.flags & SHUNS_ADAPTER));
+
+    return m->is_local ? m->local_path
+           : m->has_adapters && !a->knows_lost_uplink && peer_may
+             && !shuns_adapter(&a->binding) ? MODEL_ADAPTER : MODEL_SOFTWARE;
+}
+
+/* As move_pair() and far_move_pair(). */
 static void
 decide(struct model *m, int s)
 {
-    const struct model_agent *a = &m->sides[s].agent;
+    const struct binding *b = &m->sides[s].agent.binding;
 
-    if (!s && a->binding.state == BINDING_BOUND && a->binding.is_offloaded
-        && a->knows_lost_uplink) {
-        uint8_t id = get_channel(m, s, false);
+    if (b->state != BINDING_BOUND) {
+        return;
+    }
+    if (b->adapter == BINDING_ADAPTER_LOST) {
+        step_on(m, s, BINDING_DELAY_BEGUN, 0);
+    }
 
-        if (id) {
-            step_on(m, s, BINDING_PROPOSE, id);
-        }
+    enum model_path path = choose_path(m, s);
+    if (path == m->channels[b->channel].path
+        || (!m->is_local && (s || (path == MODEL_ADAPTER && b->from)))) {
+        return;
+    }
+
+    uint8_t id = get_channel(m, s, path);
+    if (m->is_local) {
+        step_on(m, s, BINDING_SWITCH, id);
+        step_on(m, !s, BINDING_SWITCH, id);
+    } else if (id) {
+        step_on(m, s, BINDING_PROPOSE, id);
     }
 }
 
@@ -292,14 +361,11 @@ open_and_bind(struct model *m, int s)
     const struct model_agent *a = &m->sides[s].agent;
     uint8_t id = a->binding.channel;
 
-    if (!id) {
-        id = get_channel(m, s, m->has_adapters && !a->knows_lost_uplink
-                               && a->binding.state != BINDING_MIGRATING
-                               && a->peer.more != BINDING_MIGRATING);
-    }
+    id = id ? id : get_channel(m, s, choose_path(m, s));
     if (m->is_local) {
         step_on(m, s, BINDING_JOIN, id);
         step_on(m, !s, BINDING_JOIN, id);
+        decide(m, s);
     } else if (id) {
         send_to_peer(m, s, MESSAGE(BIND, id, a->peer.number));
     }
@@ -349,6 +415,16 @@ tell_host(struct model *m, int s, const struct binding_peer *peer,
     }
 }
 
+static void
+tell_bound(struct model *m, int s)
+{
+    const struct binding *b = &m->sides[s].agent.binding;
+
+    tell(m, s, MESSAGE(BOUND, b->channel, b->number, b->peer_number,
+                       (b->from ? MOVES : 0)
+                       | (b->is_offloaded ? OFFLOADED : 0)));
+}
+
 /* As wish.c. */
 static unsigned int
 step(struct model *m, int s, struct binding_event e)
@@ -365,16 +441,21 @@ step(struct model *m, int s, struct binding_event e)
         if (old.from) {
             tell(m, s, MESSAGE(REVOKE_QP, old.from));
         }
+        if (m->is_local && old.state == BINDING_BOUND && !is_claim) {
+            tell(m, !s, MESSAGE(REVOKE_QP, old.channel));
+        }
     }
     end_binding(m, s, &old, actions);
     if (actions & (BINDING_HOLD | BINDING_CONFIRM)) {
-        tell(m, s, MESSAGE(BOUND, b->channel, b->number, b->peer_number,
-                           b->from ? MOVES : 0));
+        tell_bound(m, s);
     }
     if (actions & BINDING_CALL_BACK) {
         tell(m, s, MESSAGE(AGAIN));
     }
     tell_host(m, s, &peer, &e, actions);
+    if (actions & BINDING_REPEAT && m->sides[s].qp.trouble) {
+        tell(m, s, MESSAGE(SAY_AGAIN));
+    }
     if (actions & BINDING_DECIDE) {
         decide(m, s);
     }
@@ -465,7 +546,7 @@ close_channel(struct model *m, int s, uint8_t id, uint8_t flags)
 
     if (m->is_local) {
         drop_channel(m, !s, id, flags);
-    } else if (a->has_departed && !m->channels[id].is_offloaded) {
+    } else if (a->has_departed && !is_adapter(m, id)) {
         a->departed |= 1 << id;
         send_to_peer(m, s, MESSAGE(CLOSE, id, .flags = PEER_GONE | TRAVELS));
     } else {
@@ -490,11 +571,12 @@ look_again(struct model *m, int s)
     struct model_agent *a = &m->sides[s].agent;
 
     a->is_due = false;
-    FOR_EACH_CHANNEL (id, a->knows_revocation ? a->open | a->opening : 0) {
+    FOR_EACH_CHANNEL (id, a->knows_revocation && !m->keeps_channels
+                          ? a->open | a->opening : 0) {
         close_channel(m, s, id, 0);
     }
     if (a->binding.state == BINDING_BOUND) {
-        step_on(m, s, BINDING_CHECK, 0);
+        step_on(m, s, a->knows_revocation ? BINDING_FORBID : BINDING_CHECK, 0);
         decide(m, s);
     }
     if (binding_is_live(a->binding.state)
@@ -512,7 +594,7 @@ attach(struct model *m, int s, const struct model_message *hello)
         close_channel(m, s, id, PEER_GONE);
     }
     a->session = hello->other;
-    a->open = hello->more;
+    a->open = a->refuses_tickets ? 0 : hello->more;
     a->has_departed = false;
     a->is_due |= a->knows_revocation;
 }
@@ -524,6 +606,39 @@ forget_request(struct model *m, int s, enum binding_event_kind kind)
         step_on(m, s, kind, 0);
         m->sides[s].agent.binding = (struct binding) { BINDING_NONE };
         send_to_peer(m, s, MESSAGE(UNWISH));
+    }
+}
+
+/* As hca-relay.c.  'msg' is of the QP of side 's', or else of its peer. */
+static void
+handle_trouble(struct model *m, int s, const struct model_message *msg,
+               bool is_own)
+{
+    const struct binding *b = &m->sides[s].agent.binding;
+
+    if (b->state != BINDING_BOUND
+        || (b->channel != msg->channel && b->from != msg->channel
+            && msg->more == MODEL_REFUSED)) {
+        return;
+    }
+    if (is_own) {
+        send_to_peer(m, s, *msg);
+    } else if (msg->more == MODEL_REFUSED) {
+        tell(m, s, *msg);
+    }
+    if (b->channel != msg->channel) {
+        if (!is_own && msg->more == MODEL_REFUSED) {
+            tell_bound(m, s);
+        }
+        return;
+    }
+    if (msg->more != MODEL_REFUSED) {
+        step_on(m, s, msg->more == MODEL_UNFIT ? BINDING_UNFIT : BINDING_LOST,
+                0);
+        decide(m, s);
+    } else if (step_on(m, s, BINDING_FAILED, b->from) & BINDING_EVALUATE) {
+        step_on(m, s, BINDING_UNFIT, 0);
+        evaluate(m, s, true);
     }
 }
 
@@ -543,13 +658,17 @@ run_agent(struct model *m, int s)
         forget_request(m, s, BINDING_DISCONNECT);
         return;
     }
+    if (msg.kind == TROUBLE) {
+        handle_trouble(m, s, &msg, true);
+        return;
+    }
 
     bool is_same = msg.number == a->binding.number;
     bool is_report = is_same && a->binding.state == BINDING_BOUND;
     const struct binding_event e = {
         BINDING_REQUEST,
-        { msg.channel, m->channels[msg.channel].is_offloaded,
-          has(a->open, msg.channel) && !is_report },
+        { msg.channel, is_adapter(m, msg.channel),
+          has(a->open, msg.channel) && (!is_report || m->is_local) },
         msg.number, is_same, msg.flags & TRAVELS, msg.flags & UNTOUCHED,
     };
     if (step(m, s, e) & BINDING_EVALUATE) {
@@ -565,7 +684,7 @@ handle_open(struct model *m, int s, uint8_t id)
     if (has(a->departed, id)) {
         send_to_peer(m, s, MESSAGE(CLOSE, id, .flags = PEER_GONE | TRAVELS));
     } else if (m->channels[id].sessions[s] != a->session || a->knows_revocation
-               || (m->channels[id].is_offloaded && a->knows_lost_uplink)) {
+               || (is_adapter(m, id) && a->knows_lost_uplink)) {
         send_to_peer(m, s, MESSAGE(CLOSE, id));
     } else {
         if (!has(a->open, id)) {
@@ -593,6 +712,8 @@ run_peer(struct model *m, int s)
         take_peer_request(m, s);
     } else if (msg.kind == UNWISH) {
         a->peer = MESSAGE(NOTHING);
+    } else if (msg.kind == TROUBLE) {
+        handle_trouble(m, s, &msg, false);
     } else if (msg.kind == OPEN) {
         handle_open(m, s, msg.channel);
     } else if (msg.kind == OPENED && has(a->opening, msg.channel)) {
@@ -605,8 +726,16 @@ run_peer(struct model *m, int s)
         handle_close(m, s, msg.channel, msg.flags);
     } else if (msg.kind != OPENED && has(a->open, msg.channel)
                && a->binding.state != BINDING_NONE) {
-        unsigned int actions = step(m, s, (struct binding_event) {
-            events[msg.kind], describe(m, s, msg.channel), msg.number });
+        struct binding_event e = { events[msg.kind],
+                                   describe(m, s, msg.channel), msg.number };
+
+        /* As far_move_suits(). */
+        e.channel.is_usable &= !(e.channel.is_offloaded
+                                 && shuns_adapter(&a->binding))
+                               || (msg.kind == BIND
+                                   && msg.channel == a->binding.channel);
+
+        unsigned int actions = step(m, s, e);
 
         a->is_due |= actions & BINDING_HOLD && a->is_resuming;
     }
@@ -624,6 +753,9 @@ greet_peer(struct model *m, int s)
                                 : a->knows_revocation ? 0 : PEER_GONE));
     }
     step_on(m, s, BINDING_HOST_UP, 0);
+    if (m->sides[s].qp.trouble) {
+        tell(m, s, MESSAGE(SAY_AGAIN));
+    }
     FOR_EACH_CHANNEL (id, a->opening) {
         send_to_peer(m, s, MESSAGE(OPEN, id));
     }
@@ -634,7 +766,7 @@ greet_peer(struct model *m, int s)
 static bool
 deliver_to_qp(struct model *m, int s)
 {
-    return m->sides[s].to_qp.n && (run_endpoint(&m->sides[s]), true);
+    return m->sides[s].to_qp.n && (run_endpoint(m, &m->sides[s]), true);
 }
 
 static bool
@@ -678,6 +810,9 @@ refresh(struct model *m, int s)
         }
     }
     look_again(m, s);
+    if (m->is_local) {
+        look_again(m, !s);
+    }
     return true;
 }
 
@@ -690,7 +825,8 @@ receives(const struct model *m, int s)
     return has(qp->channels, qp->channel) && qp->channel == peer->channel
            && qp->number == peer->peer_number
            && !qp->has_failed && !peer->has_failed
-           && !(m->has_lost_uplink && m->channels[qp->channel].is_offloaded);
+           && !(is_adapter(m, qp->channel)
+                && (m->has_lost_uplink || qp->trouble || peer->trouble));
 }
 
 static bool
@@ -708,25 +844,32 @@ send_data(struct model *m, int s)
     return true;
 }
 
-/* QPs leave an adapter together, and tell each other by their agents. */
+/* QPs leave an adapter together, and tell each other by their agents.  For any
+ * other move each must have been told. */
 static bool
 arrive(struct model *m, int s)
 {
     struct model_qp *qp = &m->sides[s].qp, *peer = &m->sides[!s].qp;
-    uint8_t goal = qp->goal ? qp->goal : peer->goal ? peer->goal
-                   : peer->channel;
+    bool leaves_adapter = is_adapter(m, qp->channel);
+    uint8_t peers_goal = peer->goal ? peer->goal : peer->channel;
+    uint8_t goal = qp->goal || !leaves_adapter ? qp->goal : peers_goal;
 
-    if (m->is_cut || goal == qp->channel || !has(qp->channels, goal)
-        || !has(qp->channels, qp->channel) || m->channels[goal].is_offloaded
-        || !m->channels[qp->channel].is_offloaded
+    if (goal == qp->channel || !has(qp->channels, goal)
+        || !has(qp->channels, qp->channel)
         || qp->peer_number != peer->number || qp->number != peer->peer_number
-        || m->sides[0].agent.binding.state != BINDING_BOUND
-        || m->sides[1].agent.binding.state != BINDING_BOUND) {
+        || (leaves_adapter ? is_adapter(m, goal) : goal != peers_goal)
+        || (!m->is_local
+            && (m->is_cut || m->sides[0].agent.binding.state != BINDING_BOUND
+                || m->sides[1].agent.binding.state != BINDING_BOUND))) {
         return false;
     }
     qp->channel = goal;
     qp->goal = 0;
+    qp->trouble = qp->trouble == MODEL_EVICTED ? MODEL_FITS : qp->trouble;
     request(&m->sides[s], goal, 0);
+    if (qp->trouble && is_adapter(m, goal)) {
+        tell_trouble(&m->sides[s], goal);
+    }
     return true;
 }
 
@@ -758,6 +901,7 @@ cut(struct model *m, int s)
         m->sides[i].agent.peer = MESSAGE(NOTHING);
     }
     m->is_cut = true;
+    m->may_fail |= m->has_refused;
     return true;
 }
 
@@ -785,6 +929,19 @@ restart(struct model *m, int s)
             }
         }
     }
+    return true;
+}
+
+/* The run directory is new, and with it the key of the tickets. */
+static bool
+restart_without_key(struct model *m, int s)
+{
+    if (!restart(m, s)) {
+        return false;
+    }
+    m->may_fail = true;
+    m->sides[s].agent.refuses_tickets = true;
+    m->sides[!s].agent.refuses_tickets |= m->is_local;
     return true;
 }
 
@@ -838,6 +995,83 @@ lose_uplink(struct model *m, int s)
            && (m->has_lost_uplink = true);
 }
 
+/* The adapter refuses the QP just as that is to be put on it. */
+static bool
+refuse_qp(struct model *m, int s)
+{
+    struct model_side *side = &m->sides[s];
+    const struct model_message *next = side->to_qp.messages;
+
+    if (next->kind != BOUND || !(next->flags & OFFLOADED) || side->qp.trouble
+        || is_adapter(m, side->qp.channel)) {
+        return false;
+    }
+
+    /* An agent that misses the news cannot tell that from a peer's reset. */
+    m->may_fail |= m->is_cut || m->sides[0].agent.is_resuming
+                   || m->sides[1].agent.is_resuming;
+    m->has_refused = true;
+    side->qp.trouble = MODEL_REFUSED;
+    run_endpoint(m, side);
+    return true;
+}
+
+static bool
+make_trouble(struct model *m, int s, enum model_trouble trouble)
+{
+    struct model_side *side = &m->sides[s];
+
+    if (side->qp.trouble || !is_adapter(m, side->qp.channel)) {
+        return false;
+    }
+    side->qp.trouble = trouble;
+    tell_trouble(side, side->qp.channel);
+    return true;
+}
+
+static bool
+become_unfit(struct model *m, int s)
+{
+    return make_trouble(m, s, MODEL_UNFIT);
+}
+
+static bool
+evict(struct model *m, int s)
+{
+    return make_trouble(m, s, MODEL_EVICTED);
+}
+
+static bool
+change_path(struct model *m, int s)
+{
+    if (s || !m->is_local) {
+        return false;
+    }
+    m->local_path ^= MODEL_OTHER;
+    look_again(m, s);
+    return true;
+}
+
+/* As floods.c. */
+static bool
+flood(struct model *m, int s)
+{
+    if (!binding_waits(m->sides[s].agent.binding.state)) {
+        return false;
+    }
+    m->may_fail = m->has_flooded = true;
+    send_to_peer(m, s, MESSAGE(UNWISH));
+    step_on(m, s, BINDING_ABANDON, 0);
+    return true;
+}
+
+/* The ports' other addresses keep their channels. */
+static bool
+lose_address(struct model *m, int s)
+{
+    return !s && !m->is_revoked && (m->is_revoked = m->keeps_channels = true);
+}
+
 static bool
 revoke_permission(struct model *m, int s)
 {
@@ -847,22 +1081,29 @@ revoke_permission(struct model *m, int s)
 static const struct {
     bool (*run)(struct model *, int side);
     const char *text;
-    bool is_fault;
+    int cost;                   /* In faults.  A rare one counts as two. */
 } moves[] = {
-    { deliver_to_qp, "the endpoint reads", false },
-    { deliver_to_agent, "the agent reads its endpoint's", false },
-    { deliver_from_peer, "the agent reads its peer's", false },
-    { reconnect, "the agents connect again", false },
-    { refresh, "the agent looks again", false },
-    { send_data, "the QP sends data", false },
-    { arrive, "the QP leaves its adapter", false },
-    { start_next_session, "the VM starts its next session", false },
-    { cut, "FAULT: the control connection is lost", true },
-    { restart, "FAULT: the agent restarts", true },
-    { reset, "FAULT: the QP is reset and connects again", true },
-    { migrate, "FAULT: the VM migrates", true },
-    { lose_uplink, "FAULT: an uplink is lost", true },
-    { revoke_permission, "FAULT: the permission is revoked", true },
+    { deliver_to_qp, "the endpoint reads", 0 },
+    { deliver_to_agent, "the agent reads its endpoint's", 0 },
+    { deliver_from_peer, "the agent reads its peer's", 0 },
+    { reconnect, "the agents connect again", 0 },
+    { refresh, "the agent looks again", 0 },
+    { send_data, "the QP sends data", 0 },
+    { arrive, "the QP arrives on another channel", 0 },
+    { start_next_session, "the VM starts its next session", 0 },
+    { cut, "FAULT: the control connection is lost", 1 },
+    { restart, "FAULT: the agent restarts", 1 },
+    { reset, "FAULT: the QP is reset and connects again", 1 },
+    { migrate, "FAULT: the VM migrates", 1 },
+    { lose_uplink, "FAULT: an uplink is lost", 1 },
+    { revoke_permission, "FAULT: the permission is revoked", 1 },
+    { restart_without_key, "FAULT: the agent restarts without its key", 2 },
+    { refuse_qp, "FAULT: the adapter refuses the QP", 2 },
+    { become_unfit, "FAULT: the adapter cannot carry a request", 2 },
+    { evict, "FAULT: the QP must leave its adapter for now", 2 },
+    { change_path, "FAULT: policy chooses another path", 2 },
+    { flood, "FAULT: the peer floods the endpoint", 2 },
+    { lose_address, "FAULT: the port loses the QP's address", 2 },
 };
 
 const unsigned int model_n_moves = 2 * ARRAY_SIZE(moves);
@@ -885,7 +1126,7 @@ model_init(struct model *m, bool is_local, bool has_adapters, int sender,
 bool
 model_is_fault(unsigned int move)
 {
-    return moves[move / 2].is_fault;
+    return moves[move / 2].cost > 0;
 }
 
 /* Makes 'move' and returns true, or changes nothing.  No fault happens once
@@ -893,13 +1134,15 @@ model_is_fault(unsigned int move)
 bool
 model_move(struct model *m, unsigned int move)
 {
-    if (model_is_fault(move) && (!m->n_faults || m->n_repeats)) {
+    int cost = moves[move / 2].cost;
+
+    if (cost && (cost > m->n_faults || m->n_repeats)) {
         return false;
     }
     if (!moves[move / 2].run(m, (int) (move % 2))) {
         return false;
     }
-    m->n_faults -= model_is_fault(move);
+    m->n_faults -= cost;
     return true;
 }
 
@@ -939,6 +1182,17 @@ model_expire_timer(struct model *m)
         }
     }
 
+    for (int s = 0; s < 2; s++) {
+        struct model_agent *a = &m->sides[s].agent;
+
+        if (a->binding.adapter == BINDING_ADAPTER_DELAYED
+            && a->binding.state == BINDING_BOUND && !a->binding.is_offloaded) {
+            step_on(m, s, BINDING_DELAY_OVER, 0);
+            a->is_due = true;
+            return true;
+        }
+    }
+
     /* An endpoint reports the end of a stream or a doorbell. */
     for (int s = 0; s < 2; s++) {
         const struct model_agent *peer = &m->sides[!s].agent;
@@ -972,7 +1226,7 @@ sender_fails(const struct model *m)
         return true;
     }
     if (qp->channel) {
-        return m->channels[qp->channel].is_offloaded;   /* It times out. */
+        return is_adapter(m, qp->channel);   /* It times out. */
     }
     return qp->is_refused || side->agent.binding.state == BINDING_MIGRATING;
 }
@@ -988,6 +1242,14 @@ model_judge(const struct model *m)
                           || a->channel || b->channel)) {
         return "a QP is bound against the policy";
     }
+    for (int s = 0; s < 2; s++) {
+        const struct model_side *side = &m->sides[s];
+
+        if (has(side->qp.channels, side->qp.channel) && !side->qp.has_failed
+            && !has(side->agent.open, side->qp.channel)) {
+            return "a QP uses a channel that its agent cannot revoke";
+        }
+    }
     if (!is_connected(m) && !m->is_revoked && !m->may_fail) {
         return "the connection is lost, although both QPs are well";
     }
@@ -997,12 +1259,20 @@ model_judge(const struct model *m)
     if (a->state == BINDING_RESUMING || b->state == BINDING_RESUMING) {
         return "a claim is left over";
     }
-    if (a->channel != b->channel) {
+
+    /* A driver that gives up may leave its follower bound, as one whose QP is
+     * destroyed does.  That QP fails when it sends, which ends the binding. */
+    if (a->channel != b->channel
+        && !(m->has_flooded && a->state == BINDING_CLOSED)) {
         return "one end of a binding is left over";
     }
     if (is_connected(m) && (a->channel != m->sides[0].qp.channel
                             || a->from || b->from)) {
         return "the agents do not know where the QPs are";
+    }
+    if (is_connected(m) && m->is_local
+        && m->channels[a->channel].path != m->local_path) {
+        return "the pair stays on a path that policy has left";
     }
     return NULL;
 }

@@ -20,7 +20,7 @@
 #include "agent/connect/binding-machine.h"
 
 #define MODEL_MAX_CHANNELS 8    /* Ids, from 1; a set is a mask of them. */
-#define MODEL_MAX_QUEUED 14
+#define MODEL_MAX_QUEUED 20
 
 struct model_message {
     uint8_t kind;
@@ -36,12 +36,24 @@ struct model_queue {
     struct model_message messages[MODEL_MAX_QUEUED];
 };
 
+/* What an adapter does to a QP. */
+enum model_trouble {
+    MODEL_FITS,
+    MODEL_REFUSED,              /* The QP is never put on it. */
+    MODEL_UNFIT,                /* The QP must leave it for good. */
+    MODEL_EVICTED,              /* The QP must leave it for now. */
+};
+
+/* The channels between two sessions. */
+enum model_path { MODEL_SOFTWARE, MODEL_ADAPTER, MODEL_OTHER };
+
 struct model_qp {
     uint8_t session;
     uint8_t number, peer_number;
     uint8_t channel;            /* That it is on, or 0. */
     uint8_t goal;               /* That it is told to move to, or 0. */
     uint8_t channels;           /* That its endpoint has. */
+    uint8_t trouble;            /* enum model_trouble. */
     bool travels, is_touched, has_failed;
     bool is_leaving;            /* Its VM may leave the session. */
     bool is_refused;            /* Its last request got a final answer. */
@@ -54,6 +66,7 @@ struct model_agent {
     uint8_t opening, open;      /* Channels. */
     uint8_t closed, departed;   /* Channels whose end it repeats. */
     bool is_resuming, has_departed;
+    bool refuses_tickets;
     bool knows_revocation, knows_lost_uplink;
     bool is_due;                /* It is about to look at everything again. */
 };
@@ -73,14 +86,19 @@ struct model {
 
     bool is_cut;                /* The control connection is down. */
     bool is_revoked, has_lost_uplink;
+    bool keeps_channels;        /* Only this pair has lost its path. */
+    uint8_t local_path;         /* enum model_path, by policy on one host. */
     bool has_left_unbound;      /* A QP has migrated while it waited. */
-    bool may_fail;              /* A QP was reset, or a restart has lost the
-                                 * only record of that migration. */
+    bool has_refused;           /* An adapter has refused a QP. */
+    bool has_flooded;           /* An agent has abandoned a request. */
+    bool may_fail;              /* A QP was reset or abandoned, or a restart
+                                 * has lost its ticket, or the only record of
+                                 * that migration or refusal. */
     uint8_t n_repeats;          /* Of the sender's request. */
     uint8_t n_channels;
     struct {
         uint8_t sessions[2];
-        bool is_offloaded;
+        uint8_t path;           /* enum model_path. */
     } channels[MODEL_MAX_CHANNELS];
     struct model_side sides[2];
 };

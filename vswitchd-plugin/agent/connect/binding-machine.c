@@ -312,7 +312,9 @@ static unsigned int
 handle_bind(struct binding *b, const struct binding_peer *p,
             const struct binding_event *e)
 {
-    unsigned int actions = 0;
+    /* A driver that asks a second time has dropped what it heard of the
+     * adapter in between. */
+    unsigned int actions = b->is_offloaded ? BINDING_REPEAT : 0;
 
     if (e->number != b->number) {
         return 0;               /* The driver asks again for this request. */
@@ -334,6 +336,12 @@ handle_bind_reply(struct binding *b, const struct binding_peer *p,
 
     if (e->number != b->number) {
         return 0;               /* The QP has been reset since. */
+    }
+
+    /* The follower has missed that the adapter refused this QP. */
+    if (binding_waits(b->state) && b->adapter == BINDING_ADAPTER_UNFIT
+        && e->channel.is_offloaded) {
+        return BINDING_DECLINE;
     }
 
     /* A probe of the uplinks may have passed meanwhile. */

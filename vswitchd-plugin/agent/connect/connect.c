@@ -314,6 +314,7 @@ connect_evaluate(struct wish *w, bool asked)
 
     wish_set_no_room(w, false);
     if (w->gid_index >= port->id.n_gids) {
+        wish_set_far(w, NULL, NULL);    /* A "bind" may be under way. */
         wish_answer(w, PORT_ANSWER_REFUSED, asked, "this port has no such GID",
                "the guest uses a GID index that its port does not have");
         return;

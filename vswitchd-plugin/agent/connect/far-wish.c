@@ -835,10 +835,14 @@ take_binding(struct wish *w, const struct channel *c,
     p.wants_adapter = far_wish_can_transport(w);
     far_get_number(params, "binding", CHAN_MAX_BINDING, &number);
 
+    /* A QP leaves an adapter only together with its peer, so the driver must
+     * be bound even if this one is waiting to leave. */
+    bool suits = far_move_suits(w, c)
+                 || (kind == BINDING_BIND && c == w->channel
+                     && !far_wish_check_ipsec(w));
     const struct binding_event e = {
         .kind = kind,
-        .channel = wish_describe_channel(
-            c, fw && leads_to(c, fw) && far_move_suits(w, c)),
+        .channel = wish_describe_channel(c, fw && leads_to(c, fw) && suits),
         .number = number,
     };
     wish_step(w, &p, &e, NULL);

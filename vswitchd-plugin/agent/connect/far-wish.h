@@ -14,7 +14,7 @@
  * there is none yet, and sends "bind".
  *
  * "bind" and "bound" have the number of the receiver's wish, so that a QP that
- * was reset meanwhile ignores them.  Older agents leave the number out.
+ * was reset meanwhile ignores them.
  *
  * Place: agent/connect/connect.c gives wishes whose target is on another host.
  *

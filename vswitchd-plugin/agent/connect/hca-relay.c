@@ -13,6 +13,7 @@
 #include "agent/connect/connect.h"
 #include "agent/connect/far-move.h"
 #include "agent/connect/native.h"
+#include "agent/connect/wish-answer.h"
 #include "agent/connect/wish.h"
 #include "agent/peer/peers.h"
 #include "agent/port/session.h"
@@ -241,6 +242,9 @@ hca_relay_take_qp(struct channel *c, const struct json *params)
     note_left(w, c, msg.state, msg.goal);
     if (msg.state == PORT_HCA_QP_FAILED && w->channel == c) {
         leave_hca(w, msg.error);
+    } else if (msg.state == PORT_HCA_QP_FAILED) {
+        /* The QP has dropped the channel that it was to move from. */
+        wish_send_bound(w);
     }
 }
 
