@@ -223,6 +223,7 @@ TESTSUITE_HELPERS = \
 	tests/system/multihost/hca-relay.py \
 	tests/system/multihost/hca-transport.py \
 	tests/system/multihost/hca_client.py \
+	tests/system/multihost/hca_probes.py \
 	tests/system/multihost/held_sockets.py \
 	tests/system/multihost/impostor.py \
 	tests/system/multihost/native-cm.py \

@@ -40,7 +40,7 @@ LAYOUTS = {
     'want-lane': (24, 'channel n_lanes'),
     'broken': (25, 'channel generation error lane'),
     'hca-qp': (26, 'channel qpn peer_qpn state hca_qpn psn error goal to'),
-    'hca-key': (27, 'channel op rkey hca_rkey error qpn peer_qpn number'),
+    'hca-key': (27, 'channel op rkey hca_rkey error _:12s'),
     'cm': (28, 'own_gid:16s gid:16s own:16s peer:16s service error size tries '
                'data:384s'),
     'vm-state': (29, 'version presence problem:256s'),

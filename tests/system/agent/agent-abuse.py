@@ -270,7 +270,8 @@ def test_limit_channels():
     a, b = Endpoint(Place.port1), Endpoint(Place.port2)
     assert [m[0] for m in connect(a, b)] == [CHANNEL] * 2
     size = shown(Place.port1, "ids")["shm_bytes"]
-    for option in {"max_channels": 2}, {"max_shm": 2 * size}:
+    small = size - 2 * ((1 << 20) - (1 << 17))  # The lanes of a crowded port.
+    for option in {"max_channels": 2}, {"max_shm": size + small}:
         set_options(Place.port1, **option)
         c, d = Endpoint(Place.port1), Endpoint(Place.port1)
         assert [m[0] for m in connect(c, b)] == [CHANNEL] * 2
@@ -278,11 +279,12 @@ def test_limit_channels():
         assert [m[0] for m in refused] == [ANSWER] * 2, refused
         assert b"no room for another channel" in refused[0][1]
         assert shown(Place.port1, "ids")["channels"] == 2
+        used = shown(Place.port1, "ids")["shm_bytes"]
         c.close()               # Makes room: the two that wait get it.
         while d.notice(timeout=10)[0] != CHANNEL:
             pass                # Refused once more, before 'c' was gone.
         wait_for("no leak",
-                 lambda: shown(Place.port1, "ids")["shm_bytes"] == 2 * size)
+                 lambda: shown(Place.port1, "ids")["shm_bytes"] == used)
         d.close()
         b.notices.clear()
         wait_for("the channel's end",

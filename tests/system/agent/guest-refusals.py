@@ -71,11 +71,9 @@ VIOLATIONS = (
     ('hca-qp', dict(MADE, state=7, error=4095), '+error'),
     ('hca-qp', dict(MADE, state=8, error=1),
      '+hca_qpn 0hca_qpn 1psn 0error 1goal'),
-    ('hca-key', dict(qpn=0), '0op 1qpn 1peer_qpn 1number 1hca_rkey 1error'),
-    ('hca-key', dict(op=10, qpn=BITS_24, peer_qpn=BITS_24, error=4095),
-     '+qpn +peer_qpn +error 1hca_rkey'),
-    ('hca-key', dict(op=6, error=4095), '+error 1hca_rkey'),
-    ('hca-key', dict(op=7, qpn=0), '1error'),
+    ('hca-key', {}, '0op 1hca_rkey 1error'),
+    ('hca-key', dict(op=2, error=4095), '+error 1hca_rkey'),
+    ('hca-key', dict(op=7), '1error'),
 )
 
 
@@ -233,12 +231,7 @@ def check_channel(name, effect, **values):
 
 
 def check_receiver(name, limit, **values):
-    """The message reaches no peer that does not know it, and does not pile up
-    at one that is behind."""
-    for order in 1, -1:
-        with connected(flags=0, order=order) as (a, b, channel):
-            answers(a, name, channel=channel, **values)
-            assert not b.heard()
+    """The message does not pile up at a peer that is behind."""
     with connected() as (a, b, channel):
         for _ in range(limit):
             a.say(name, channel=channel, **values)
@@ -268,7 +261,7 @@ def test_others_channels():
     check_channel('want-lane', None, n_lanes=0)
     check_channel('broken', 'revoke', error=errno.EMFILE)
     for name, values in (('broken', dict(error=errno.EPROTO)), ('marks', {}),
-                         ('hca-key', dict(qpn=0)), ('transport', dict(op=6)),
+                         ('hca-key', {}), ('transport', dict(op=6)),
                          ('held-stream', dict(fds=TCP))):
         check_channel(name, None, **values)
     with connected('p3', order=-1) as (a, b, channel):

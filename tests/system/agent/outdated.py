@@ -105,7 +105,9 @@ def test_agents():
             pm.Guest('h1p1') as guest:
         guest.say('connect', qpn=guest.qpn, peer_qpn=2,
                   gid=pm.gid_of('10.9.0.2'))
-        check_told('h2', '0.6.0 or earlier; upgrade that host')
+        log = Path(os.environ['OVS_LOGDIR'], 'h1-ovs-pvrdmad.log')
+        wait_for('the refusal', lambda: re.search(
+            'host h2 .*0.6.0 or earlier; upgrade that host', log.read_text()))
         assert '0.6.0 or earlier' in appctl('pvrdma/show')
 
 

@@ -46,7 +46,8 @@ def test_cluster() -> None:
     for name in 'RUNDIR', 'DBDIR', 'LOGDIR', 'SYSCONFDIR':
         os.environ['OVS_' + name] = os.getcwd()
     refuses('larger than 64 KiB', *START, '--defaults', sparse(64 * KIB + 1))
-    for word, cause in (('x' * 60000, 'is no IPv4'), ('a\0b', 'null byte'),
+    for word, cause in (('x' * 60000, 'is no IPv4'),
+                        ('a\0b', 'not text in UTF-8'),
                         ('--timeout=' + '9' * 999, 'number of seconds')):
         refuses(cause, *START, '--defaults', written('PVRDMA_CLUSTER=' + word))
     for option in KEYS:

@@ -25,7 +25,7 @@ from port_client import (  # noqa: E402
 migration = importlib.import_module('vm-migration')
 
 VM_LEAVE, VM_DETAIL, ARRIVE = 49, 50, 3
-RELEASED_FLAGS, HELLO_DETAIL = 4 | 4096, 8192
+HELLO_VM = 4
 
 
 def history(host):
@@ -36,13 +36,13 @@ def show(vm):
     return appctl('pvrdma/show', vm.port, host=vm.host(), check=False)
 
 
-def ask_to_arrive(host, port, flags):
+def ask_to_arrive(host, port):
     """Plays a device.  Returns the kinds and bodies of the agent's answers."""
     Place.rundir = rundir(host)
     device = Endpoint(port, hello=False)
     with device.sock:
         pidfd = os.pidfd_open(os.getpid())
-        device.send(packet(HELLO, device.hello_body(), 1, flags=flags),
+        device.send(packet(HELLO, device.hello_body(), 1, flags=HELLO_VM),
                     [pidfd])
         os.close(pidfd)
         device.xid = 1
@@ -54,12 +54,10 @@ def ask_to_arrive(host, port, flags):
 
 
 def check_detail(vm):
-    """Only a device that asks for the text gets it."""
+    """The device gets the cause before the refusal."""
     refusal = VM_LEAVE, struct.pack('=IIQ', errno.EADDRINUSE, ARRIVE, 1)
     text = f'host h3 has port {vm.port}'.encode().ljust(512, b'\0')
-    assert ask_to_arrive('h2', vm.port, RELEASED_FLAGS) == [refusal]
-    assert ask_to_arrive('h2', vm.port, RELEASED_FLAGS | HELLO_DETAIL) == [
-        (VM_DETAIL, text), refusal]
+    assert ask_to_arrive('h2', vm.port) == [(VM_DETAIL, text), refusal]
 
 
 def check_false_report(vm):

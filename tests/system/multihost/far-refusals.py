@@ -57,7 +57,7 @@ FORMS = {
     'want-lane': 'channel lanes',
     'marks': 'channel count',
     'hca-qp': PAIR + ' state hca_qpn psn. error. to',
-    'hca-key': PAIR + ' op rkey hca_rkey error. number',
+    'hca-key': 'channel op rkey hca_rkey error.',
     'transport-open transport-opened':
         'channel lane attempt gid lid qpn bulk_qpn psn mtu',
     'transport-end': 'channel lane attempt error',
@@ -574,11 +574,11 @@ def check_goals(d, made):
 def test_offload():
     add_uplinks()
     for flags, port in (0, 'h1p1'), (pm.HCA, 'h1p2'):
-        with Dialogue(0, flags, port, high=1) as d:
+        with Dialogue(0, flags, port) as d:
             d.wish()
             d.host.say('open', **d.opening(**UPLINK))
             assert d.effects() == {'refused'}, port
-    with Dialogue(0, pm.HCA, high=1) as d:
+    with Dialogue(0, pm.HCA) as d:
         d.host.say('wish', **d.wish(hca=True))
         d.host_says('open', 'guest hca-channel', d.opening(**UPLINK),
                     **WRONG_UPLINK)
@@ -611,7 +611,7 @@ def test_offload():
                                   lane=1))
         assert 'guest hca-channel' not in d.effects()
         d.in_vain('opened', d.channel, UPLINK, lane=0)
-    with Dialogue(9, pm.HCA, high=1) as d:
+    with Dialogue(9, pm.HCA) as d:
         d.host_says('wish', 'open', d.wish(hca=True))
         d.in_vain('hca-key', d.opened(), op=1, rkey=0, hca_rkey=0, error=0,
                   qpn=0, peer_qpn=0, number=0)

@@ -196,26 +196,9 @@ def test_agents_stay_connected():
         "h1", "ovs-appctl", "-t", "ovs-pvrdmad", "pvrdma/history")
 
 
-def test_last_words():
-    """A QP goes on elsewhere while the agents cannot hear each other."""
-    a, b, qb = bound_endpoints("h2p1", "h2")
-    agent = pid_of("h1", "ovs-pvrdmad")
-    os.kill(agent, signal.SIGSTOP)
-    try:
-        on("h2", "ovs-vsctl", "--no-wait", "set", "Open_vSwitch", ".",
-           "external_ids:pvrdma-encap-port=7481")   # It connects anew.
-        wait_for("silence", lambda: "host h1 not reached" in path_of("h2"))
-        leave(b, qb)
-        wait_for("its end", lambda: "session" not in path_of("h2"))
-    finally:
-        os.kill(agent, signal.SIGCONT)
-    assert channel_of(a) == 0           # It was told, and waits.
-    a.close()
-
-
-def while_deaf(event, encap_port):
-    """A binding of QPs of h1p1 and h2p1, whose sessions have another one: what
-    'event' says of the second host's QP, the first host's agent does not hear.
+def reset_while_deaf(encap_port):
+    """A binding of QPs of h1p1 and h2p1, whose sessions have another one: the
+    first host's agent does not hear that the second host's QP is reset.
     Returns the first host's endpoint, and its QP."""
     a, b, _ = bound_endpoints("h2p1", "h2")
     (qa, _, _), (qb, row, _) = a.qp(), b.qp()
@@ -229,28 +212,19 @@ def while_deaf(event, encap_port):
            "external_ids:pvrdma-encap-port=%d" % encap_port)
         wait_for("silence", lambda: "host h1 not reached" in path_of("h2"))
         b.set_qp(row, qb, 0)            # RESET
-        b.send(packet(DISCONNECT, struct.pack("=II", qb, 0), flags=event))
+        b.send(packet(DISCONNECT, struct.pack("=II", qb, 0)))
         wait_for("its end", lambda: path_of("h2").count(" since ") == 1)
     finally:
         os.kill(agent, signal.SIGCONT)
     return a, b, qa
 
 
-def test_await_is_lost():
-    """A QP goes on elsewhere while the agents cannot hear each other, and its
-    channel stays."""
-    a, b, _ = while_deaf(TRAVELS, 7501)
-    assert channel_of(a) == 0           # It was told, and waits.
-    a.close()
-    b.close()
-
-
 def test_unbind_is_lost():
-    """The same with one that is reset."""
+    """A QP is reset while the agents cannot hear each other."""
     for host in "h1", "h2":             # Their agents wait for nobody now.
         wait_for("its age", lambda host=host: os.stat(
             rundir(host) + "/ovs-pvrdmad.pid").st_mtime < time.time() - 11)
-    a, b, qa = while_deaf(0, 7511)
+    a, b, qa = reset_while_deaf(7511)
     wait_for("its end", lambda: re.search(r"qp 0x%x .*unbound" % qa,
                                           path_of("h1")), 10)
     a.close()

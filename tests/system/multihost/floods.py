@@ -22,6 +22,7 @@ import port_client as pc                                # noqa: E402
 import port_messages as pm                              # noqa: E402
 from commands import appctl, run_tests, stopped, vsctl, wait_for  # noqa: E402
 from far import pid_of, rundir                          # noqa: E402
+from hca_client import Pair                             # noqa: E402
 from verbs_peer import Peer, connect, talk              # noqa: E402
 
 VICTIM, THIRD = 'h1p1', 'h1p3'
@@ -45,7 +46,7 @@ class End(pm.Guest):
 
     def __init__(self, port):
         pc.Place.rundir = rundir(port[:2])
-        super().__init__(port, pm.MARKS | pm.DIRECT | pm.HCA, high=1)
+        super().__init__(port, pm.MARKS | pm.DIRECT | pm.HCA)
 
     def recv_any(self, timeout):
         *message, fds = super().recv_any(timeout)
@@ -258,6 +259,9 @@ def set_up():
                        ((HCA, VICTIM), 'hca')):
         wait_for(path, lambda: f'verdict: {path}' in appctl(
             'pvrdma/trace', *ends, host=ends[0][:2]))
+    provers = Pair(far_port=HCA)        # An End answers no probe.
+    provers.join()
+    provers.close()
 
 
 set_up()

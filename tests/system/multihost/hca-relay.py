@@ -10,6 +10,7 @@ the devices hca1 and hca2.  The endpoints are hca_client.py's: nothing opens a
 device.
 """
 import errno
+import functools
 import os
 import shutil
 import socket
@@ -20,10 +21,9 @@ sys.dont_write_bytecode = True
 from commands import on, run_tests, wait_for  # noqa: E402
 from far import restart                                 # noqa: E402
 from hca_client import (                                # noqa: E402
-    ASK, ASK_WINDOW, EXPECT, EXPECTED, FAILED, HCA_AGAIN, HCA_CHANNEL, HCA_KEY,
-    HCA_QP, INVALIDATE, INVALIDATED, LEAVING, LEFT, MADE, MAX_PINNED, PATH_HCA,
-    PATH_TCP, READY, REPLY, SEALED, TELL, TOLD, UNFIT, WINDOW, HcaEndpoint,
-    Pair)
+    ASK, FAILED, HCA_AGAIN, HCA_CHANNEL, HCA_QP, INVALIDATE, INVALIDATED,
+    LEAVING, LEFT, MADE, MAX_PINNED, PATH_HCA, PATH_TCP, READY, REPLY, SEALED,
+    TELL, TOLD, UNFIT, HcaEndpoint, Pair)
 from port_client import CHANNEL, REVOKE  # noqa: E402
 
 
@@ -79,6 +79,12 @@ def wait_verdict(verdict):
                      gids(there)[0]))
 
 
+def wait_proved():
+    """Uplinks that have changed carry no QP before that."""
+    wait_for("the driver's probe", lambda: "a probe passed" in on(
+        "h1", "ovs-appctl", "pvrdma/trace", "h1p1", gids("h2")[0]))
+
+
 def hca_gid(n):
     return socket.inet_pton(socket.AF_INET6, "::ffff:10.9.0.%d" % n)
 
@@ -122,18 +128,6 @@ def test_exchange():
     a.hear_key()
     a.say_key(ia, REPLY, 7, error=errno.EINVAL)
     assert b.hear_key() == (ib, REPLY, 7, 0, errno.EINVAL)
-    b.say_key(ib, EXPECT, 8, about=(pair.qa, pair.qb, 0xffffffff))
-    assert a.hear_key() == (ia, EXPECT, 8, 0, 0, pair.qa, pair.qb, 0xffffffff)
-    a.say_key(ia, EXPECTED, 8, error=errno.EINVAL, about=(pair.qb, pair.qa, 1))
-    assert b.hear_key() == (ib, EXPECTED, 8, 0, errno.EINVAL, pair.qb,
-                            pair.qa, 1)
-    a.say_key(ia, REPLY, 9, error=errno.ENOKEY)
-    assert b.hear_key() == (ib, REPLY, 9, 0, errno.ENOKEY)
-    assert b.last_flags[HCA_KEY] & 1, "the agent does not offer windows"
-    b.say_key(ib, ASK_WINDOW, 9, about=(pair.qa, pair.qb, 3))
-    assert a.hear_key() == (ia, ASK_WINDOW, 9, 0, 0, pair.qa, pair.qb, 3)
-    a.say_key(ia, WINDOW, 9, 0x709, about=(pair.qb, pair.qa, 3))
-    assert b.hear_key() == (ib, WINDOW, 9, 0x709, 0, pair.qb, pair.qa, 3)
 
     # About a QP that is not bound, or another's: nobody hears of it.
     other = a.qp()[0]
@@ -200,8 +194,8 @@ def test_lost():
 
 
 def test_unfit():
-    """What a QP is to do and its device cannot takes tcp, and trace says why;
-    where policy demands the device, the QP fails."""
+    """What a QP is to do and its device cannot takes the device as a
+    transport, also where policy demands the device.  Trace says why."""
     have_uplinks()
     for n, error, why in ((0, errno.EMSGSIZE, "larger than"),
                           (1, errno.ENOMEM, "options:max-pinned")):
@@ -212,10 +206,12 @@ def test_unfit():
                        0, error)
         pair.leave(channels, pair.expect_tcp(), False)
         for host, there, qpn in (("h1", "h2", pair.qa), ("h2", "h1", pair.qb)):
-            text = on(host, "ovs-appctl", "pvrdma/trace", host + "p1",
-                      gids(there)[0])
-            assert "verdict: hca " in text, text
-            assert "but qp 0x%x by tcp: " % qpn in text and why in text, text
+            words = "but qp 0x%x by hca (transport): " % qpn
+            trace = functools.partial(on, host, "ovs-appctl", "pvrdma/trace",
+                                      host + "p1", gids(there)[0])
+            wait_for(words, lambda: words in trace())
+            text = trace()
+            assert "verdict: hca " in text and why in text, text
             text = on(host, "ovs-appctl", "pvrdma/history")
             assert "are offloaded when" not in text, text       # Not ever.
         pair.close()
@@ -226,9 +222,9 @@ def test_unfit():
     channels = pair.join()
     pair.a.say_qp(channels[0]["channel"], pair.qa, pair.qb, UNFIT, 9, 0,
                   errno.EOPNOTSUPP)
-    m = pair.a.next(REVOKE)
-    assert struct.unpack_from("=II", m[3]) == (channels[0]["channel"],
-                                               pair.qa)
+    pair.leave(channels, pair.expect_tcp(), False)
+    wait_for("the transport", lambda: "hca (transport)" in on(
+        "h1", "ovs-appctl", "pvrdma/trace", "h1p1", gids("h2")[0]))
     pair.close()
 
 
@@ -400,6 +396,7 @@ def test_failover():
         lose()
         tcp = pair.expect_tcp()
         # New ones of the same sessions go there at once...
+        wait_proved()
         other = pair.another()
         new = other.join()
         assert new[n - 1]["device"] == "hca%d" % (n + 2), new
@@ -428,6 +425,7 @@ def test_moved_gid():
     old = pair.join()
     move_gid(1, 0, 1)
     tcp = pair.expect_tcp()
+    wait_proved()
     new = pair.another().join()
     assert [c["gid_index"] for c in new] == [1, 0], new
     pair.leave(old, tcp)
@@ -452,6 +450,7 @@ def test_new_mtu_and_lid():
         assert channels[1][key] == old, channels
         put(path, 1000 if key == "mtu" else hex(new))
         pair.expect_tcp()
+        wait_proved()
         channels = pair.another().join()
         assert channels[1][key] == new, channels
         pair.close()
@@ -492,7 +491,7 @@ def test_back():
     assert pair.b.hear_qp()[3:5] == (MADE, 5)
     pair.arrive(ids)
     text = on("h1", "ovs-appctl", "pvrdma/history")
-    assert text.count("from tcp to hca") == 2, text
+    assert text.count("from tcp to hca, ") == 2, text
     assert text.count("stays by tcp") == 1, text
 
     # Policy counts as the link does.
@@ -569,7 +568,7 @@ def test_ipsec():
     name = on("h2", *"ovs-vsctl --bare --columns=name find Interface type=hca"
               .split()).strip()
     on("h2", "ovs-vsctl", "set", "Interface", name, "options:bypass-ipsec=yes")
-    wait_words("from tcp to hca")
+    wait_words("from tcp to hca, ")
     pair.close()
     on("h2", "ovs-vsctl", "remove", "Interface", name, "options",
        "bypass-ipsec")

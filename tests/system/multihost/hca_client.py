@@ -7,14 +7,15 @@ import os
 import struct
 
 from commands import scaled
+from hca_probes import Prober, drop
 from port_client import (
     ANSWER, BOUND, CHANNEL, HELLO, REVOKE, Endpoint, Place, packet)
 
 HCA_QP, HCA_KEY, HCA_CHANNEL, HCA_AGAIN = 26, 27, 42, 43
+VM_SETTINGS, STREAM, VM_DHCP, VM_PORT = 31, 41, 51, 55
 PEER_HCA_QPN = 0x654321                 # Whom READY names.
 MADE, READY, SEALED, FAILED, LEAVING, DRAINED, LEFT, UNFIT = range(1, 9)
-ASK, REPLY, INVALIDATE, INVALIDATED, EXPECT, EXPECTED, TELL, TOLD = range(1, 9)
-ASK_WINDOW, WINDOW = 9, 10
+ASK, REPLY, INVALIDATE, INVALIDATED, TELL, TOLD = 1, 2, 3, 4, 7, 8
 PATH_HCA, PATH_TCP = 2, 3
 MAX_PINNED = 1 << 30
 SECONDS = 20
@@ -27,6 +28,16 @@ class HcaEndpoint(Endpoint):
         self.hca = hca
         Place.rundir = os.path.join(os.environ["PVRDMA_SANDBOX"], host)
         super().__init__(port)
+
+    def connect(self):
+        super().connect()
+        self.sock = Prober(self.sock).outside
+
+    def skips(self, m):
+        if m[0] == STREAM:
+            drop(m[4])
+        return super().skips(m) or m[0] in (STREAM, VM_DHCP, VM_PORT,
+                                            VM_SETTINGS)
 
     def call(self, kind, body=b"", fds=()):
         if kind == HELLO and self.hca:
@@ -92,14 +103,12 @@ class HcaEndpoint(Endpoint):
             assert m[0] in (ANSWER, HCA_AGAIN, HCA_QP, BOUND), m
         return False
 
-    def say_key(self, channel, op, rkey, hca_rkey=0, error=0, about=(0, 0, 0)):
-        self.send(packet(HCA_KEY, struct.pack("=8I", channel, op, rkey,
-                                              hca_rkey, error, *about)))
+    def say_key(self, channel, op, rkey, hca_rkey=0, error=0):
+        self.send(packet(HCA_KEY, struct.pack("=5I12x", channel, op, rkey,
+                                              hca_rkey, error)))
 
     def hear_key(self, seconds=SECONDS):
-        """What is about QPs is there only if it is about some."""
-        m = struct.unpack("=8I", self.next(HCA_KEY, seconds)[3])
-        return m if any(m[5:]) else m[:5]
+        return struct.unpack("=5I12x", self.next(HCA_KEY, seconds)[3])
 
     def ask_until_heard(self, channel, key, other):
         """As endpoints do, who say again what the agents may have lost."""
@@ -115,9 +124,9 @@ class HcaEndpoint(Endpoint):
 class Pair:
     """Endpoints of both hosts with QPs that name each other."""
 
-    def __init__(self, hca=(True, True)):
+    def __init__(self, hca=(True, True), far_port="h2p1"):
         self.a = HcaEndpoint("h1", "h1p1", hca[0])
-        self.b = HcaEndpoint("h2", "h2p1", hca[1])
+        self.b = HcaEndpoint("h2", far_port, hca[1])
         self.connect()
 
     def connect(self):

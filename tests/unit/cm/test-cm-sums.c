@@ -187,27 +187,12 @@ test_cm_sums_short_message(void)
     CU_ASSERT(ends[1].conns[0].state == CM_ESTABLISHED);
 }
 
-/* A sum does not speak for a connection whose peer knows none. */
-static void
-test_cm_sums_one_is_old(void)
-{
-    begin();
-    ends[0].conns[5].heard.flags = 0;
-    ends[0].error = ECONNREFUSED;
-    for (int i = 0; i < KEEP_TICKS && both_have(N_CONNS); i++) {
-        cm_conn_tick(&ends[0].conns[0]);
-        deliver();
-    }
-    CU_ASSERT_EQUAL(ends[0].table.n_conns, 1);
-}
-
 /* Only the answer to a request names the peer. */
 static void
 test_cm_sums_nameless(void)
 {
     begin();
     memset(ends[1].conns[0].peer, 0, sizeof ends[1].conns[0].peer);
-    ends[0].conns[0].heard.flags = 0;
     for (int i = 0; i < KEEP_TICKS; i++) {
         cm_conn_tick(&ends[0].conns[0]);
     }
@@ -225,7 +210,6 @@ main(void)
         { "repeats", test_cm_sums_repeats },
         { "repeated DREQ", test_cm_sums_repeated_dreq },
         { "short message", test_cm_sums_short_message },
-        { "one is old", test_cm_sums_one_is_old },
         { "nameless", test_cm_sums_nameless },
         CU_TEST_INFO_NULL,
     };
