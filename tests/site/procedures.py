@@ -72,7 +72,8 @@ def upgrade(site):
         site.check_traffic()
         found = attempt('pvrdma-ctl', 'doctor', host=host).stdout
         for step in '/etc/nvme/hostnqn', 'add --end-traffic to scripts':
-            assert (step in found) == (host != 'h4'), found
+            # h4 has not joined, so h3 has the cluster's last older agent.
+            assert (step in found) == (host in ('h1', 'h2')), found
     site.type('upgrading', 'convert', 'h2')
     site.type('upgrading', 'replace-gateways --end', 'h1')
     await_handover(site, 4)
