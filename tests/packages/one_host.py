@@ -111,7 +111,7 @@ STEPS = (boot, booted.install, booted.cluster, booted.traffic,
 # Each has the step that it needs itself.
 ASIDES = {booted.vm_upgrade: 'vm_device', booted.vm_hca: 'vm_device',
           booted.vm_gateway: 'vm_hca', booted.vm_roce: 'vm_gateway',
-          booted.other_user: 'restore'}
+          libvirt: 'metrics', booted.other_user: 'restore'}
 
 
 def add_case(step, previous):
