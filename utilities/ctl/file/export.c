@@ -42,7 +42,7 @@ export_address(const char *s)
 
 /* Returns a malloc()ed spelling that means 'item' again, whichever ports the
  * switch then has.  A group in 'bare' keeps its bare name while that means the
- * group.  A port is SWITCH/NAME, which release 0.3.0 reads too. */
+ * group.  A port is SWITCH/NAME. */
 static char *
 export_peer(const char *switch_, const char *item, const struct sset *bare)
 {

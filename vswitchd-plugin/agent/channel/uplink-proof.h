@@ -17,8 +17,7 @@
  *
  * Offloaded QPs leave the adapters at once, and return after a delay of a
  * second, doubled for each departure in a row, up to 16 s.  So an uplink
- * that comes and goes does not keep pausing them.  The delay needs no probe,
- * which endpoints of release 0.4.0 cannot send.
+ * that comes and goes does not keep pausing them.
  *
  * Place: far-transport.c writes it; agent/connect/ and the reports read it.
  *

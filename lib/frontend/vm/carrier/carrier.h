@@ -42,7 +42,7 @@ enum carrier_transfer {
     CARRIER_FAILED,
     CARRIER_SAVED,
     CARRIER_LOADING,
-    CARRIER_NOT_LOADED,         /* To release 0.3.0 the same as FAILED. */
+    CARRIER_NOT_LOADED,
 };
 
 /* In the journal's head. */
