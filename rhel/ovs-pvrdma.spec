@@ -91,10 +91,8 @@ for file in "${OVS_RUNDIR:-/run/openvswitch}"/pvrdma-nvme.*.json; do
             "upgrade to 0.8.0 first, and run pvrdma/replace-gateways there"
     fi
 done
-for name in /proc/[0-9]*/comm; do
-    read -r comm 2>/dev/null <"$name" || continue
-    process=${name%%/comm}
-    case $comm in
+for process in /proc/[0-9]*; do
+    case $(cat "$process/comm" 2>/dev/null) in
     pvrdma-worker) releases='[1-6]' ;;
     pvrdma-vm)
         # A main process may be of any release.  That of 0.2.0 says 0.1.0.

@@ -109,7 +109,8 @@ STEPS = (boot, booted.install, booted.cluster, booted.traffic,
 
 # The host's life needs none of these, so stages.ini may list them as long.
 # Each has the step that it needs itself.
-ASIDES = {booted.vm_upgrade: 'vm_device', booted.vm_hca: 'vm_device',
+ASIDES = {booted.vm_traffic: 'vm_device',
+          booted.vm_upgrade: 'vm_device', booted.vm_hca: 'vm_device',
           booted.vm_gateway: 'vm_hca', booted.vm_roce: 'vm_gateway',
           libvirt: 'metrics', booted.other_user: 'restore'}
 

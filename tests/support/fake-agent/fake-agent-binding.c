@@ -229,19 +229,25 @@ get_channel(struct fake_agent *agent, const struct request *first,
 
 /* Matching. */
 
-/* Returns the channel by which 'r' reaches its peer as a native endpoint, or
- * NULL. */
-static const struct fake_channel *
-find_native_channel(struct fake_agent *agent, const struct request *r,
-                    struct fake_session *target)
+/* Binds 'r' and returns true, if it reaches its peer as a native endpoint. */
+static bool
+join_native(struct fake_agent *agent, struct request *r,
+            struct fake_session *target)
 {
-    static const uint8_t native[16] = FAKE_NATIVE_GID;
-    uint32_t id = fake_tap_to(agent, r->session, target);
+    static const uint8_t gid[16] = FAKE_NATIVE_GID;
+    const struct fake_channel adapter = { .id = r->session->native,
+                                          .hca = true };
+    const struct fake_channel *c = fake_channel_lookup(
+        agent, r->binding.channel ? r->binding.channel
+                                  : fake_tap_to(agent, r->session, target));
 
-    if (!id && !memcmp(r->msg.peer_gid, native, sizeof native)) {
-        id = r->session->native;
+    if (!c && adapter.id && !memcmp(r->msg.peer_gid, gid, sizeof gid)) {
+        c = &adapter;
+    } else if (!c || !c->tap) {
+        return false;
     }
-    return fake_channel_lookup(agent, id);
+    put_on(agent, r, NULL, BINDING_JOIN, c, 0);
+    return true;
 }
 
 static void
@@ -262,10 +268,10 @@ ask_target(struct fake_agent *agent, struct request *r, struct fake_session *s,
     unsigned int actions = target ? step(agent, target, r, e)
                                   : binding_step(&none, &asker, &e);
 
-    if (actions & BINDING_EVALUATE) {
+    if (target && actions & BINDING_EVALUATE) {
         actions = step(agent, target, r, e);    /* It is held now. */
     }
-    if (actions & BINDING_OPEN) {
+    if (target && actions & BINDING_OPEN) {
         put_both_on(agent, target, r, BINDING_JOIN,
                     get_channel(agent, target, r, !migrates));
     } else if (actions & BINDING_ANSWER_NO_QP) {
@@ -283,12 +289,8 @@ evaluate(struct fake_agent *agent, struct request *r)
     struct request *target = s ? find(s, r->msg.peer_qpn) : NULL;
     const struct fake_channel *claimed
         = fake_channel_lookup(agent, r->binding.channel);
-    const struct fake_channel *native
-        = !claimed ? find_native_channel(agent, r, s)
-          : claimed->tap || claimed->id == r->session->native ? claimed : NULL;
 
-    if (native) {
-        put_on(agent, r, NULL, BINDING_JOIN, native, 0);
+    if (join_native(agent, r, s)) {
         return;
     }
     if (claimed && target
@@ -381,9 +383,10 @@ fake_handle_vm_leave(struct fake_agent *agent, struct fake_session *s,
 void
 fake_requests_free(struct fake_session *s)
 {
-    LIST_FOR_EACH_POP (struct request, r, node, &s->requests) {
+    LIST_FOR_EACH_SAFE (struct request, r, node, &s->requests) {
         free(r);
     }
+    list_init(&s->requests);
 }
 
 /* The channel 'id' of 's' ends. */

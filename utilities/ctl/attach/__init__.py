@@ -33,7 +33,6 @@ SOCKET_DIR = Path('/run/pvrdma-vm')     # Of the unit pvrdma-vm@.
 PORT_NAME = re.compile(r'[A-Za-z0-9_][A-Za-z0-9_.:-]{0,62}')
 
 
-
 class Error(Exception):
     """The cause and the remedy of a failure."""
 
