@@ -73,8 +73,7 @@ connect_ends(void)
         hostile_drop_shm();
         FUZZ_CHECK(hostile_end_open(&ends[1], 1));
     }
-    FUZZ_CHECK(hostile_end_connect(&ends[0], &ends[1]));
-    FUZZ_CHECK(hostile_end_connect(&ends[1], &ends[0]));
+    FUZZ_CHECK(hostile_ends_connect(ends));
     while ((!hostile_end_is_bound(&ends[0])
             || !hostile_end_is_bound(&ends[1]))
            && !hostile_end_failed(&ends[0])

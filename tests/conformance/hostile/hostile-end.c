@@ -139,16 +139,23 @@ connect_qp(struct hostile_end *end, const struct hostile_end *other,
                           &opts);
 }
 
-/* Connects the QPs of 'end', whatever state they are in, to those of
- * 'other'. */
+/* Connects the QPs of both ends, whatever state they are in.  All are reset
+ * first: one that has met its peer's former self is not bound again. */
 bool
-hostile_end_connect(struct hostile_end *end, const struct hostile_end *other)
+hostile_ends_connect(struct hostile_end ends[2])
 {
-    for (unsigned int i = 0; i < HOSTILE_QPS; i++) {
+    for (unsigned int i = 0; i < 2 * HOSTILE_QPS; i++) {
         struct qp_attr reset = { .state = QPS_RESET };
-        if (qp_modify(end->qps[i], &reset, QP_STATE)
-            || (!connect_qp(end, other, i)
-                && conf_state(end->qps[i]) != QPS_ERR)) {
+
+        if (qp_modify(ends[i % 2].qps[i / 2], &reset, QP_STATE)) {
+            return false;
+        }
+    }
+    for (unsigned int i = 0; i < 2 * HOSTILE_QPS; i++) {
+        struct hostile_end *end = &ends[i % 2];
+
+        if (!connect_qp(end, &ends[!(i % 2)], i / 2)
+            && conf_state(end->qps[i / 2]) != QPS_ERR) {
             return false;       /* What lay in the ring may fail it. */
         }
     }

@@ -344,8 +344,7 @@ connect_ends(struct hostile_end ends[2])
     bool ok;
 
     conf_shm_hook = atomic_load(&hostile_shm) ? NULL : hostile_keep_shm;
-    ok = hostile_end_connect(&ends[0], &ends[1])
-         && hostile_end_connect(&ends[1], &ends[0]);
+    ok = hostile_ends_connect(ends);
     while (ok && (!hostile_end_is_bound(&ends[0])
                   || !hostile_end_is_bound(&ends[1]))
            && !hostile_end_failed(&ends[0])

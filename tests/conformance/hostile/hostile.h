@@ -47,7 +47,7 @@ struct hostile_end {
 
 bool hostile_end_open(struct hostile_end *, unsigned int port);
 void hostile_end_close(struct hostile_end *);
-bool hostile_end_connect(struct hostile_end *, const struct hostile_end *);
+bool hostile_ends_connect(struct hostile_end[2]);
 bool hostile_end_is_bound(const struct hostile_end *);
 bool hostile_end_failed(const struct hostile_end *);
 void hostile_end_work(struct hostile_end *, const struct hostile_end *,
