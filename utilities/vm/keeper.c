@@ -140,7 +140,8 @@ start_worker(struct keeper *k, struct worker *w)
 }
 
 /* Ends the process of 'w', if any, by 'signal_number', and takes the
- * descriptors that it has sent.  Returns its wait status. */
+ * descriptors that it has sent.  Returns its wait status, or 0 if it lingers
+ * for a QEMU that has only just come. */
 static int
 end_worker(struct keeper *k, struct worker *w, int signal_number)
 {
@@ -148,8 +149,12 @@ end_worker(struct keeper *k, struct worker *w, int signal_number)
 
     if (w->pid) {
         kill(w->pid, signal_number);
-        while (k->owner == w && keeper_msg_receive(w->fd, k->slots)) {
-            continue;
+        for (int type = 1; k->owner == w && type;) {
+            type = keeper_msg_receive(w->fd, k->slots);
+            if (type == KEEPER_LINGERS && signal_number != SIGKILL) {
+                k->lingers = true;
+                return 0;
+            }
         }
         close(w->fd);
         waitpid(w->pid, &status, 0);
@@ -419,8 +424,16 @@ discard_input(int fd)
 static bool
 leave_qemu_a_worker(struct keeper *k)
 {
+    char byte = 0;
+
     if (k->next.pid) {
         abandon_upgrade(k);
+    }
+
+    /* The signal may have overtaken the news of a QEMU. */
+    while (k->slots[VM_SLOT_JOURNAL] < 0
+           && recv(k->current.fd, &byte, 1, MSG_PEEK | MSG_DONTWAIT) > 0) {
+        hear(k, &k->current);
     }
     while (k->slots[VM_SLOT_JOURNAL] >= 0 && !k->lingers) {
         if (k->owner == &k->current && !k->has_signalled) {
@@ -445,6 +458,9 @@ stop(struct keeper *k)
     end_worker(k, &k->next, SIGKILL);
 
     int status = end_worker(k, &k->current, signal_number);
+    if (k->lingers) {
+        return EXIT_SUCCESS;
+    }
     discard_input(k->slots[VM_SLOT_CLIENT]);
     if (status && !(WIFSIGNALED(status)
                     && WTERMSIG(status) == signal_number)) {
