@@ -285,6 +285,34 @@ add_database(const char *socket, char *file)
     return problem;
 }
 
+/* Makes 'file' appear at once, whole and ready for the server at 'socket': an
+ * agent has it served as soon as it sees it. */
+static char *
+create_file(const char *socket, const char *file, const char *schema)
+{
+    struct ds output = DS_EMPTY_INITIALIZER;
+    char *target = follow_symlinks(file);
+    char *draft = xasprintf("%s.%ld.new", target, (long int) getpid());
+    char *lock = get_lock_name(draft);
+    char *problem = RUN_TOOL(&output, "ovsdb-tool", "create", draft, schema);
+
+    if (!problem) {
+        give_database(socket, draft);
+        if (link(draft, target) && errno != EEXIST) {
+            problem = xasprintf("%s cannot be made (%s): name another with "
+                                "--file", file, ovs_strerror(errno));
+        }
+    }
+    unlink(lock);
+    unlink(draft);
+    fsync_parent_dir(target);
+    ds_destroy(&output);
+    free(lock);
+    free(draft);
+    free(target);
+    return problem;
+}
+
 /* The server does not have the database: make the file if there is none, and
  * have it served in the version that it has. */
 static char *
@@ -298,7 +326,7 @@ serve_file(const char *socket, char *file, const char *schema)
         unlink(file);           /* As a full disk leaves it. */
     }
     if (access(file, F_OK)) {
-        problem = RUN_TOOL(&output, "ovsdb-tool", "create", file, schema);
+        problem = create_file(socket, file, schema);
     } else if ((problem = RUN_TOOL(&output, "ovsdb-tool", "db-is-standalone",
                                    file))) {
         free(problem);
