@@ -7,6 +7,7 @@
 
 #include <errno.h>
 #include <ftw.h>
+#include <signal.h>
 #include <sys/socket.h>
 #include <sys/un.h>
 
@@ -120,6 +121,7 @@ fuzz_agent_init(void)
     if (getenv("PVRDMA_FUZZ_LOG")) {
         vlog_set_levels(NULL, VLF_CONSOLE, VLL_DBG);
     }
+    signal(SIGPIPE, SIG_IGN);
     FUZZ_CHECK(mkdtemp(dir));
     FUZZ_CHECK(!setenv("OVS_DBDIR", dir, 1) && !setenv("OVS_RUNDIR", dir, 1));
     FUZZ_CHECK(!events_init());
