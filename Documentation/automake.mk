@@ -84,6 +84,7 @@ EXTRA_DIST += \
 	Documentation/topics/kubernetes.rst \
 	Documentation/topics/lanes.rst \
 	Documentation/topics/policy.rst \
+	Documentation/topics/rules.rst \
 	Documentation/topics/progress.rst \
 	Documentation/topics/reliability.rst \
 	Documentation/topics/roce.rst \

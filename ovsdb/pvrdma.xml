@@ -95,7 +95,8 @@
     <code>wanted</code> (a VM runs there without the port), <code>moving</code>
     (peers are to wait) and <code>image</code> (the number of the VM's last
     saved state).  A VM may move only between bindings with the same
-    restrictions, which these options complete: <code>own-peers</code> (the
+    restrictions, which these options complete: <code>unruled</code> (the
+    network's rules do not bind it there), <code>own-peers</code> (the
     list is the host's, and not the definition's), <code>disabled</code>
     (administratively down), <code>faulty</code> (down for a reason of its own)
     and <code>device</code> (the protocol, doorbells, limits and rate of a port
@@ -369,7 +370,10 @@
       lags behind; <code>note</code> names what of that definition is not in
       force.  With <code>roce</code> its VM can take that path, at that MTU.
       <code>max-rate</code> is its rate limit in force, in bits a second.
-      <code>pod</code> is its Kubernetes pod, as <code>NAMESPACE/POD</code>.
+      <code>pod</code> is its Kubernetes pod, as <code>NAMESPACE/POD</code>,
+      and <code>network-policy</code> names what has narrowed its peers.  A port
+      with a companion has <code>companion</code>: the address of OVN's tunnels
+      on its host, or <code>true</code>.
       An NVMe gateway's port has its VM's port in <code>gateway-for</code>, and
       its uplink in <code>gateway-uplink</code>.  While it retires,
       <code>gateway-retires</code> is <code>safely</code> or

@@ -10,13 +10,13 @@ TESTSUITE_AT = \
 	tests/system/agent/diagnosis.at \
 	tests/system/agent/health.at \
 	tests/system/agent/idle-ports.at \
-	tests/system/agent/ovn.at \
 	tests/system/agent/ovs-versions.at \
 	tests/system/agent/paths.at \
 	tests/system/agent/policy.at \
 	tests/system/agent/disk.at \
 	tests/system/agent/privileges.at \
 	tests/system/agent/released-state.at \
+	tests/system/agent/rules.at \
 	tests/system/agent/schema.at \
 	tests/system/agent/vm-agent.at \
 	tests/system/docs.at \
@@ -74,6 +74,7 @@ TESTSUITE_AT = \
 TESTSUITE_HELPERS = \
 	tests/support/archives.py \
 	tests/support/commands.py \
+	tests/support/network_rules.py \
 	tests/support/proxmox_args.py \
 	tests/support/qemu_blocker.py \
 	tests/support/database.sh \
@@ -118,6 +119,7 @@ TESTSUITE_HELPERS = \
 	tests/system/agent/played-qemu.py \
 	tests/system/agent/founding.py \
 	tests/system/agent/released-state.py \
+	tests/system/agent/rules.py \
 	tests/system/agent/sizes.py \
 	tests/system/agent/guest-refusals.py \
 	tests/system/agent/lost-conditions.py \
@@ -202,6 +204,7 @@ TESTSUITE_HELPERS = \
 	tests/system/multihost/expiry.py \
 	tests/system/multihost/join.py \
 	tests/system/multihost/keys.py \
+	tests/system/multihost/pods-policies.py \
 	tests/system/multihost/scale.py \
 	tests/system/multihost/operations.py \
 	tests/system/multihost/far-backlog.py \
@@ -297,6 +300,7 @@ GUESTS = \
 	tests/vms/managed.py \
 	tests/vms/managed_moves.py \
 	tests/vms/moves.py \
+	tests/vms/ovn.py \
 	tests/vms/processes.py \
 	tests/vms/processors.py \
 	tests/vms/programs.py \

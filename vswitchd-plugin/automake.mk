@@ -31,6 +31,8 @@ libpvrdma_settings_la_SOURCES = \
 	lib/base/installed.c \
 	lib/base/installed.h \
 	lib/base/text.c \
+	vswitchd-plugin/common/control-socket.c \
+	vswitchd-plugin/common/control-socket.h \
 	vswitchd-plugin/common/data-probe.c \
 	vswitchd-plugin/common/data-probe.h \
 	vswitchd-plugin/common/definition.c \
@@ -206,8 +208,6 @@ libpvrdma_agent_a_SOURCES = \
 	vswitchd-plugin/agent/config/identity.h \
 	vswitchd-plugin/agent/config/last-good.c \
 	vswitchd-plugin/agent/config/last-good.h \
-	vswitchd-plugin/agent/config/ovn.c \
-	vswitchd-plugin/agent/config/ovn.h \
 	vswitchd-plugin/agent/config/ovs-view.c \
 	vswitchd-plugin/agent/config/ovs-view.h \
 	vswitchd-plugin/agent/config/policy.c \
@@ -384,6 +384,24 @@ libpvrdma_agent_a_SOURCES = \
 	vswitchd-plugin/agent/report/trace.h \
 	vswitchd-plugin/agent/report/translations.c \
 	vswitchd-plugin/agent/report/translations.h \
+	vswitchd-plugin/agent/rules/far-rules.c \
+	vswitchd-plugin/agent/rules/far-rules.h \
+	vswitchd-plugin/agent/rules/half.c \
+	vswitchd-plugin/agent/rules/half.h \
+	vswitchd-plugin/agent/rules/pairs.c \
+	vswitchd-plugin/agent/rules/pairs.h \
+	vswitchd-plugin/agent/rules/rules.c \
+	vswitchd-plugin/agent/rules/rules.h \
+	vswitchd-plugin/agent/rules/switch-ports.c \
+	vswitchd-plugin/agent/rules/switch-ports.h \
+	vswitchd-plugin/agent/rules/trace-text.c \
+	vswitchd-plugin/agent/rules/trace-text.h \
+	vswitchd-plugin/agent/rules/tracer.c \
+	vswitchd-plugin/agent/rules/tracer.h \
+	vswitchd-plugin/agent/rules/verdict.c \
+	vswitchd-plugin/agent/rules/verdict.h \
+	vswitchd-plugin/agent/rules/vswitchd.c \
+	vswitchd-plugin/agent/rules/vswitchd.h \
 	vswitchd-plugin/agent/stream/attempt-window.c \
 	vswitchd-plugin/agent/stream/attempt-window.h \
 	vswitchd-plugin/agent/stream/dial.c \

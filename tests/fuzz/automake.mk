@@ -29,6 +29,7 @@ FUZZERS = \
 	tests/fuzz/fuzz-state-file \
 	tests/fuzz/fuzz-stream \
 	tests/fuzz/fuzz-ticket \
+	tests/fuzz/fuzz-trace \
 	tests/fuzz/fuzz-tunnel \
 	tests/fuzz/fuzz-ucma \
 	tests/fuzz/fuzz-vfio-user \
@@ -158,6 +159,11 @@ tests_fuzz_fuzz_port_options_LDFLAGS = $(FUZZER_LINK)
 tests_fuzz_fuzz_port_options_LDADD = $(FUZZ_AGENT_LIBS)
 tests_fuzz_fuzz_port_options_SOURCES = tests/fuzz/fuzz.h \
 	tests/fuzz/fuzz-port-options.c
+
+tests_fuzz_fuzz_trace_CPPFLAGS = $(FUZZ_AGENT_INCLUDES)
+tests_fuzz_fuzz_trace_LDFLAGS = $(FUZZER_LINK)
+tests_fuzz_fuzz_trace_LDADD = $(FUZZ_AGENT_LIBS)
+tests_fuzz_fuzz_trace_SOURCES = tests/fuzz/fuzz.h tests/fuzz/fuzz-trace.c
 
 tests_fuzz_fuzz_roce_CPPFLAGS = $(FUZZ_CORE_INCLUDES)
 tests_fuzz_fuzz_roce_LDFLAGS = $(FUZZER_LINK)

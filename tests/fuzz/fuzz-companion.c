@@ -17,6 +17,7 @@
 #include <sys/socket.h>
 
 #include "agent/config/ovs-view.h"
+#include "agent/port/registry.h"
 #include "agent/ud/companion.h"
 #include "fuzz/agent.h"
 #include "fuzz/clock.h"
@@ -65,6 +66,14 @@ wrap_recvfrom(int fd, void *bytes, size_t size, int flags, __SOCKADDR_ARG from,
     return recv(fd, bytes, size, flags);
 }
 
+static enum path_verdict
+pass_all(const struct path_port *src, const uint8_t *src_gid,
+         const struct path_port *dst, const uint8_t *dst_gid,
+         const char **whyp)
+{
+    return PATH_VERDICT_PASS;
+}
+
 int
 LLVMFuzzerInitialize(int *argc, char ***argv)
 {
@@ -72,6 +81,7 @@ LLVMFuzzerInitialize(int *argc, char ***argv)
 
     FUZZ_CHECK(!socketpair(AF_UNIX, SOCK_DGRAM | SOCK_NONBLOCK, 0, tap_fds));
     fuzz_agent_init();
+    registry_set_judge(pass_all);
     smap_add(&fuzz_agent_add_port(&configs, "p1")->options, "companion", "t1");
     smap_add(&fuzz_agent_add_port(&configs, "p2")->options, "ip",
              "10.0.0.2,fd00::2");

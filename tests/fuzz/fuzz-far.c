@@ -111,6 +111,8 @@ static const struct method {
     { "members", "session mgid members", true },
     { "cm", CM " ?gone", false },
     { "cm-failed", CM " #error", true },
+    { "rules", "switch port peer_port gid peer_gid out in out_reason "
+               "in_reason ?wanted ?tunnel ?nic ?heard ?passes", false },
     { "hello", "version level host", false },
 };
 
@@ -471,7 +473,12 @@ make_members(const struct step *s, bool is_reply)
         "\"guest_reason\":\"why\",\"size\":1,\"data\":\"01\",\"count\":1,"
         "\"marks\":\"000001000000010000000001\",\"hca\":true,\"gone\":true,"
         "\"transport\":true,\"carry\":true,\"mtu\":1024,\"relay\":0,"
-        "\"probes\":1,\"upgrade\":true,"
+        "\"probes\":1,\"upgrade\":true,\"out\":0,\"in\":4,"
+        "\"out_reason\":\"\",\"in_reason\":\"why\",\"wanted\":true,"
+        "\"heard\":true,\"passes\":true,\"nic\":{\"vlan\":1},"
+        "\"tunnel\":{\"src\":\"020000000001\",\"dst\":\"020000000002\","
+        "\"vlan\":0,\"key\":\"0000000000000001\",\"class\":1,\"type\":1,"
+        "\"option\":1},"
         "\"peer_gone\":true,\"travels\":true,\"no_atomics\":true}");
     struct json *member = json_object_create();
 
@@ -500,6 +507,7 @@ make_members(const struct step *s, bool is_reply)
     far_put_bytes(json, "endpoint", from->cm_id, PORT_CM_ID_SIZE);
     far_put_number(json, "qpn", from->qpn);
 
+    json_object_put_string(json, "peer_port", to->port);
     far_put_gid(json, "peer_gid", to->gid);
     far_put_gid(json, "to_gid", to->gid);
     far_put_bytes(json, "target", to->session, TICKET_ID_SIZE);

@@ -143,6 +143,22 @@ def neighbour_frames(source, target):
             roce_wire.icmp6(mac, source, 'ff02::1', b'\x82' + bytes(27))]
 
 
+def trace():
+    show = (b'system@ovs-system: hit:0\n  br0:\n    tap 1/1: (system)\n'
+            b'    eth0 2/2: (system)\n'
+            b'    t 3/3: (geneve: remote_ip=10.0.0.2)\0')
+    option = b'{class=0x102,type=0x80,len=4,0x10002}'
+    for actions in (
+            b'push_vlan(vid=5,pcp=0),2,pop_vlan,hash(l4(0)),recirc(0x2)',
+            b'ct(zone=1),recirc(0x1)\nrecirc(0x1) - resume\nDatapath actions: '
+            b'check_pkt_len(size=9,gt(drop),le(set(eth(dst=2:0:0:0:0:1)),2))',
+            b'set(tunnel(tun_id=0x1,dst=10.0.0.2,geneve(%b))),3' % option,
+            b'clone(tnl_push(tnl_port(3),header(ipv4(src=10.0.0.1,dst=10.0.0.2'
+            b'),geneve(vni=0x1,options(%b)))),2)' % option):
+        yield (show + b'bridge("br0")\n 0. ip, priority 1\n    NORMAL\n'
+               b'     -> learned port\nDatapath actions: ' + actions)
+
+
 def companion():
     for last in '2', '3':
         asked = roce_wire.arp(roce_wire.REQUEST, '10.0.0.1', '10.0.0.' + last)
@@ -269,5 +285,5 @@ def vm_wire():
 
 
 GENERATORS = {function.__name__.replace('_', '-'): function for function in (
-    attach, bridge, companion, far, keeper, relay, session, sockets, ucma,
-    vm_driver, vm_peer, vm_state, vm_wire)}
+    attach, bridge, companion, far, keeper, relay, session, sockets, trace,
+    ucma, vm_driver, vm_peer, vm_state, vm_wire)}

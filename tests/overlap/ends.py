@@ -12,7 +12,8 @@ import time
 from pathlib import Path
 
 import nvme_array
-from commands import ctl, on, wait_for
+import network_rules
+from commands import ctl, on, vsctl, wait_for
 from played_qemu import Mover
 from played_vm import Vm
 from vm_nvme import Child, fields
@@ -21,6 +22,7 @@ PROGRAMS = Path(os.environ['PVRDMA_PROGDIR'])
 NUMBERS = itertools.count(1)
 MAX_PORTS = 4                   # Of one host, with a rate limit.
 RC, SRQ, UD = range(3)
+WITH_COMPANIONS = 'pa', 'pb', 'va', 'vb'
 
 # As print_counts() in programs/many/traffic.c.
 Counts = collections.namedtuple(
@@ -29,8 +31,15 @@ Counts = collections.namedtuple(
 
 def add_port(name, *hosts, switch='dvs0'):
     """Returns the port's address."""
-    address = f'10.9.0.{next(NUMBERS)}'
-    ctl(f'--wait=hosts port-add {switch} {name} ip={address} '
+    number = next(NUMBERS)
+    address, option = f'10.9.0.{number}', ''
+    for host in hosts if name in WITH_COMPANIONS else ():
+        guest = network_rules.Guest(name, host, number)
+        option = 'companion=' + guest.companion
+        vsctl(guest.plug() + ' -- --may-exist add-port dvs0 nic -- set '
+              'Open_vSwitch . external_ids:pvrdma-allow-options='
+              'trust,companion', host=host)
+    ctl(f'--wait=hosts port-add {switch} {name} ip={address} {option} '
         f'host={",".join(hosts)}')
     ctl('--wait=hosts sync')
     return address

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 # Copyright (c) 2026 The ovs-pvrdma authors.
 """The events of a round.  Each undoes itself, and none but crash(),
-gateways() and controller() may cost a connection.  A feature that brings a new
-event adds it.
+gateways(), controller() and rule() may cost a connection.  A feature that
+brings a new event adds it.
 
 An event takes the bed and its drawn arguments, and may return a remark.  Two
 events that use the same thing do not share a round.
@@ -20,10 +20,12 @@ import far
 import network_faults as net
 import versions
 from commands import attempt, on, scaled, try_ctl, vsctl, wait_for
+from network_rules import PASSES
 
 STEPS = 'begun', 'paused', 'saved', 'loaded', 'runs'
 MOVERS = 'va', 'vb', 'vi', 'vd'
 LONGEST_OUTAGE_S = 4
+RULED = 'vb-pb'                 # The link that rule() cuts.
 
 Event = collections.namedtuple('Event', 'function weight uses choices')
 EVENTS = {}
@@ -125,6 +127,36 @@ def path(_, host, seconds):
     vsctl('--no-wait set Bridge dvs0 other_config:pvrdma-path=tcp', host=host)
     time.sleep(seconds)
     vsctl('--no-wait remove Bridge dvs0 other_config pvrdma-path', host=host)
+
+
+@event(3, 'switch', ('vb', 'pb'))
+def rule(bed, sender):
+    """Drops RoCEv2 one way, until the connections of RULED have ended."""
+    def have_ended():
+        counts = pb.counts()
+        return all(counts[pair.qps[1]['i']].status
+                   for pair in bed.pairs[RULED])
+
+    vb, pb = bed.ends['vb'], bed.ends['pb']
+    source, target = (vb, pb) if sender == 'vb' else (pb, vb)
+    match = f'udp,nw_src={source.address},nw_dst={target.address}'
+    bed.excuse('a rule has dropped them', RULED)
+    for host in bed.new_hosts:
+        on(host, 'ovs-ofctl', 'add-flow', 'dvs0', match + ',actions=drop')
+    wait_for('the end of ' + RULED, have_ended, 120, pause_s=0.3)
+    for host in bed.new_hosts:
+        on(host, 'ovs-ofctl', 'del-flows', 'dvs0', match)
+    for end, other in (pb, vb), (vb, pb):
+        wait_for('the verdict', lambda end=end, other=other: PASSES
+                 in versions.agent(end.host, 'pvrdma/trace', end.name,
+                                   other.address))
+
+
+@event(2, 'switch', 'new_hosts', 3)
+def switch(bed, host, seconds):
+    kill(host, 'ovs-vswitchd')
+    time.sleep(seconds)
+    versions.start(host, 'ovs-vswitchd', bed.today)
 
 
 @event(3, '{}', MOVERS)

@@ -75,6 +75,8 @@ class Bed:
         for link, n in LINKS.items():
             self.connect(link, (RC, RC, RC, SRQ) * (n // 4), 65536, GAP_MS)
             self.connect(link, [UD], 256, GAP_MS)
+        self.pairs[events.RULED] = []
+        self.connect(events.RULED, [RC] * 2, 65536, GAP_MS)
         self.connect('va-pb', [RC] * n_more, 256, 20 * GAP_MS)
         for host in self.hosts:
             on('', 'link-slow', host, f'{LINK_MBIT + n_more // 10}mbit')
@@ -106,7 +108,7 @@ class Bed:
         return itertools.chain(*self.pairs.values())
 
     def excuse(self, reason, *names):
-        """The QPs of these ends may fail in this round, but not hang."""
+        """These ends' or links' QPs may fail in this round, but not hang."""
         self.excuses.update(dict.fromkeys(names, reason))
 
     def agents_resources(self):
@@ -154,8 +156,10 @@ class Bed:
         verdicts = self.judge(is_last)
         findings = collections.Counter()
         for pair, verdict in verdicts.items():
-            excuse = next((self.excuses[end.name] for end in pair.ends
-                           if end.name in self.excuses), None)
+            names = [end.name for end in pair.ends]
+            excuse = next((self.excuses[name]
+                           for name in (*names, '-'.join(names))
+                           if name in self.excuses), None)
             if verdict == 'fails' and excuse:
                 self.totals[f'pairs failed as {excuse}'] += 1
             else:
@@ -206,9 +210,9 @@ class Bed:
 
         def leftovers():
             """An agent stays connected to the other hosts, and a relay.  Two
-            sockets tell it the host's routes."""
+            sockets tell it the host's routes, and one its switch's rules."""
             return leaks(self.idle_agents, self.agents_resources(),
-                         len(self.hosts) + 2) + [
+                         len(self.hosts) + 3) + [
                 f'{host} has a channel' for host in self.hosts
                 if 'channel ' in versions.agent(host, 'pvrdma/channels')]
 

@@ -11,6 +11,7 @@ import functools
 import os
 import pwd
 import re
+import shlex
 import subprocess
 import sys
 import time
@@ -160,6 +161,23 @@ def traffic():
     talk(*connected(('h1p2', h1), ('h2p2', h2)))
     assert agent_pid() != agent and relay_pid() == relay
     assert os.path.exists('/etc/openvswitch/pvrdma-policy.state')
+
+
+def rules():
+    """rules are read on the kernel's datapath, with bonds and tunnels"""
+    import network_rules
+
+    def on_host(host, script):
+        return sh(f'{H2 if host == "h2" else ""}sh -ec {shlex.quote(script)}')
+
+    def join(name):
+        sh(f'ip link add {name} up type veth peer name {name} netns h2; '
+           f'ip -n h2 link set {name} up')
+
+    print(sh(H2 + 'ovs-vswitchd --pidfile --detach --log-file -vconsole:off; '
+             'ovs-vswitchd --version; ovs-appctl dpif/show'))
+    network_rules.try_uplinks(('10.0.0.1', '10.0.0.2'), join, on_host)
+    sh(H2 + 'ovs-appctl exit --cleanup')
 
 
 def confinement():

@@ -101,7 +101,7 @@ def run_inside(bed, step):
                 f'python3 -B -u /opt/booted.py {step.__name__}')
 
 
-STEPS = (boot, booted.install, booted.cluster, booted.traffic,
+STEPS = (boot, booted.install, booted.cluster, booted.rules, booted.traffic,
          booted.confinement, booted.vm_device, booted.vm_traffic,
          booted.vm_upgrade, booted.vm_hca, booted.vm_gateway, booted.vm_roce,
          booted.metrics, libvirt, booted.manager, booted.reboot,
@@ -109,7 +109,7 @@ STEPS = (boot, booted.install, booted.cluster, booted.traffic,
 
 # The host's life needs none of these, so stages.ini may list them as long.
 # Each has the step that it needs itself.
-ASIDES = {booted.vm_traffic: 'vm_device',
+ASIDES = {booted.rules: 'cluster', booted.vm_traffic: 'vm_device',
           booted.vm_upgrade: 'vm_device', booted.vm_hca: 'vm_device',
           booted.vm_gateway: 'vm_hca', booted.vm_roce: 'vm_gateway',
           libvirt: 'metrics', booted.other_user: 'restore'}

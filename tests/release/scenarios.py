@@ -11,6 +11,7 @@ from typing import Callable, NamedTuple
 
 import gateway
 import moves
+import network_rules
 import nvme_array
 import stored
 from commands import TIMEOUT, on, vsctl, wait_for
@@ -18,6 +19,7 @@ from exchange import (End, address_of, compare_all, compare_verbs, peers,
                       traffic, wait_for_path)
 from far import DIRECT_PORTS, programs_streams
 from played_vm import Vm, exact
+from verbs_peer import Stream, connect
 from versions import (
     agent, check_agent, from_environment, host_of, in_rundir, read, restart,
     start, stop, trust_devices)
@@ -163,6 +165,30 @@ def agents_side_by_side():
     compare_across(NEW, OLD)
     compare_across(OLD, NEW)
     compare_defaults(NEW, NEW)
+
+
+def rules_beside_released_agent():
+    """h1 has today's agent, and sees only what its own switch sends."""
+    new, old = (network_rules.Guest(f'h{n}p4', f'h{n}', n) for n in (1, 2))
+    for one in new, old:
+        one.ip = address_of(one.name)
+    network_rules.add(new, old)
+    sync()
+    wait_for_path(new.name, old.name, 'tcp')
+    compare_all(End(new.name, NEW), End(old.name, OLD))
+    assert 'its host has an older release' in agent(
+        'h1', 'pvrdma/show', new.name, '--format=json')
+    with peers(End(old.name, OLD), End(new.name, NEW)) as (a, b):
+        qa, qb = connect(a, b)
+        stream = Stream(a, qa, b, qb)
+        wait_for('the connection', lambda: 'tcp since' in agent(
+            'h1', 'pvrdma/show', new.name))
+        network_rules.add_flows('h1', 'dvs0',
+                                f'in_port={new.companion},actions=drop')
+        assert stream.end()[0]['status']
+    for one in new, old:
+        vsctl(f'del-port {one.name} -- del-port {one.companion}',
+              host=one.host)
 
 
 def released_agent_dials():
@@ -361,6 +387,7 @@ ALL = [
             todays_library_under_released_agent,
         'an agent is upgraded under traffic': first_agent_upgraded,
         "its agent beside today's": agents_side_by_side,
+        "the network's rules beside its agent": rules_beside_released_agent,
         'its standalone database is converted': standalone_converted}),
     Scenario('cluster', sandbox(OLD, '--hosts 3 --raft 3 --ssl --ports p1'), {
         'its clustered database is converted': cluster_converted,

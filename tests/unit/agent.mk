@@ -23,11 +23,11 @@ tests_unit_test_agent_SOURCES = \
 	tests/unit/agent/test-hca-watch.c \
 	tests/unit/agent/test-host-config.c \
 	tests/unit/agent/test-lease.c \
-	tests/unit/agent/test-ovn.c \
 	tests/unit/agent/test-path-combos.c \
 	tests/unit/agent/test-path.c \
 	tests/unit/agent/test-port-msg.c \
 	tests/unit/agent/test-port-options.c \
+	tests/unit/agent/test-rules.c \
 	tests/unit/agent/test-stall-guard.c \
 	tests/unit/agent/test-stream-machine.c \
 	tests/unit/agent/test-ticket.c \

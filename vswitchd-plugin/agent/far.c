@@ -36,6 +36,7 @@
 #include "agent/peer/sources.h"
 #include "agent/peer/tunnel.h"
 #include "agent/port/registry.h"
+#include "agent/rules/far-rules.h"
 #include "agent/stream/direct-stream.h"
 #include "agent/ud/far-mcast.h"
 #include "agent/ud/far-resolve.h"
@@ -70,6 +71,8 @@ hosts_up(const struct sset *hosts)
     }
     registry_refresh();
     SSET_FOR_EACH (host, hosts) {
+        far_rules_forget_host(host);
+        far_rules_send_news();
         far_binding_host_up(host);
         departure_host_up(host);
         far_wish_host_up(host);
@@ -103,6 +106,7 @@ host_down(const char *host)
     history_add("host %s is not reached%s", host,
                 has_business(host) ? "" : ", and no traffic goes there");
     far_wish_host_down(host);
+    far_rules_forget_host(host);
 }
 
 /* A message between agents.  It has exactly one of the three handlers, by what
@@ -147,6 +151,7 @@ static const struct peer_message messages[] = {
     { "mcast", .host = far_mcast_handle_mcast },
     { "unmcast", .host = far_mcast_handle_unmcast },
     { "members", .host = far_mcast_handle_members },
+    { "rules", .host = far_rules_handle },
     { "cm", .host = cm_handle_far },
     { "cm-failed", .host = cm_handle_failed },
 };

@@ -10,7 +10,6 @@
 #include "agent/channel/native-channel.h"
 #include "agent/channel/roce-channel.h"
 #include "agent/cluster/cluster.h"
-#include "agent/cm/cm-native.h"
 #include "agent/cm/cm.h"
 #include "agent/connect/connect.h"
 #include "agent/connect/departure.h"
@@ -27,6 +26,7 @@
 #include "agent/report/ports-in-use.h"
 #include "agent/report/qp-failures.h"
 #include "agent/report/translations.h"
+#include "agent/rules/rules.h"
 #include "agent/ud/far-mcast.h"
 #include "agent/ud/far-resolve.h"
 #include "agent/ud/mcast.h"
@@ -71,10 +71,11 @@ session_gone(struct session *s)
 static void
 switch_changed(void)
 {
+    rules_follow_ports();
     relay_follow_limits(registry_get_ports());
     connect_recheck();
     native_recheck();
-    cm_native_recheck();
+    cm_recheck();
     roce_channel_recheck();
     resolve_recheck();
     mcast_recheck();

@@ -45,6 +45,8 @@
 #include "agent/privileges.h"
 #include "agent/report/commands.h"
 #include "agent/report/top.h"
+#include "agent/report/trace.h"
+#include "agent/rules/rules.h"
 #include "agent/tap-maker.h"
 #include "agent/ud/companion.h"
 #include "agent/uplink/host-routes.h"
@@ -437,10 +439,12 @@ run_once(struct ovs_view *view, struct host_config *hc)
     session_reap();
     mobility_run();
     floods_run();
+    rules_run();
     connect_run();
     roce_channel_run();
     companion_run();
     top_run();
+    trace_run();
     state_writer_run();
 }
 
@@ -456,6 +460,7 @@ wait_once(const struct agent_exit *exit, struct ovs_view *view,
     channel_stream_wait();
     registry_wait();
     session_wait();
+    rules_wait();
     roce_channel_wait();
     companion_wait();
     vm_user_wait();
@@ -516,6 +521,7 @@ main(int argc, char *argv[])
     struct ovs_view *view = ovs_view_create(remote);
     realise_init(ovs_view_get_idl(view));
     taps_init(ovs_view_get_idl(view));
+    rules_init(ovs_view_get_idl(view));
     commands_init(view);
     daemonize_complete();
     error = stall_guard_init();
@@ -537,6 +543,7 @@ main(int argc, char *argv[])
         cluster_withdraw();
     }
     top_destroy();
+    trace_destroy();
     if (!exit_request.cleanup) {
         far_let_go();
     }
@@ -546,6 +553,7 @@ main(int argc, char *argv[])
     uplinks_destroy();
     host_routes_destroy();
     far_destroy();
+    rules_destroy();
     cluster_destroy();
     last_policy_destroy();
     state_writer_flush();

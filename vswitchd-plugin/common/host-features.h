@@ -15,8 +15,9 @@
 /* An agent without this key is older than the last release. */
 #define HOST_FEATURE_HANDOVER "gateway-handover"
 
-/* The last release lacks this one. */
+/* The last release lacks these. */
 #define HOST_FEATURE_IDS "port-ids"
+#define HOST_FEATURE_RULES "network-rules"
 
 /* Release 0.8.0 tests for these. */
 #define HOST_FEATURES_OF_ALL                                            \

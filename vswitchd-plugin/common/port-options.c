@@ -63,6 +63,16 @@ parse_mac(const struct port_option *option OVS_UNUSED, const char *value,
 }
 
 static char *
+parse_router_mac(const struct port_option *option OVS_UNUSED,
+                 const char *value, struct port_options *o)
+{
+    char *must = value_parse_mac(value, &o->router_mac);
+
+    o->has_router_mac = !must;
+    return must;
+}
+
+static char *
 parse_hw_version(const struct port_option *option OVS_UNUSED,
                  const char *value, struct port_options *o)
 {
@@ -335,6 +345,8 @@ static const struct port_option port_option_table[] = {
     { .name = "fail-fast", .parse = parse_fail_fast },
     { .name = "host-nqn", .parse = parse_host_nqn,
       .feature = HOST_FEATURE_IDS },
+    { .name = "router-mac", .parse = parse_router_mac,
+      .feature = HOST_FEATURE_RULES },
 };
 
 static const struct port_option *

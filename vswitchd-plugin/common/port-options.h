@@ -52,6 +52,8 @@ struct port_options {
     char *companion;            /* Ethernet Interface to follow, or NULL. */
     bool has_mac;               /* Is 'mac' given? */
     struct eth_addr mac;
+    bool has_router_mac;        /* Is 'router_mac' given? */
+    struct eth_addr router_mac; /* Of the guest's next hop to other subnets. */
     struct in6_addr ips[PORT_OPTIONS_MAX_IPS];  /* IPv4 as ::ffff:a.b.c.d. */
     size_t n_ips;
     bool rocev1;                /* Type of the GIDs. */

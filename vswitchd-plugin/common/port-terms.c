@@ -109,6 +109,9 @@ port_terms_find_loss(const struct pvrec_port_binding *from,
         = !is_defined && to->vlan != from->vlan ? "the tag"
           : admits_more(from, to) ? "other_config:pvrdma-allowed-peers"
           : lacks(from, to, "protected") ? "protected=true"
+          : smap_get(&from->options, "companion")
+            && lacks(to, from, PORT_TERMS_UNRULED)
+          ? "options:companion with pvrdma-rules=enforce"
           : lacks(from, to, PORT_TERMS_DISABLED) ? "the state down"
           : !is_defined && lacks(from, to, GATEWAY_KEY_OFF) ? "options:hca=off"
           : find_option(from, to);

@@ -24,6 +24,7 @@ struct smap;
 #define PORT_TERMS_DISABLED "disabled"
 #define PORT_TERMS_FAULTY "faulty"
 #define PORT_TERMS_OWN_PEERS "own-peers"
+#define PORT_TERMS_UNRULED "unruled"
 
 void port_terms_put_device(const struct port_options *, struct smap *);
 char *port_terms_find_loss(const struct pvrec_port_binding *from,

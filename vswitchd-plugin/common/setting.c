@@ -203,6 +203,14 @@ check_native(const char *s)
 }
 
 static char *
+check_rules(const char *s)
+{
+    static const char *const words[] = { "enforce", "warn", NULL };
+
+    return value_parse_word(s, words, &(int) { 0 });
+}
+
+static char *
 check_peers(const char *s)
 {
     struct sset peers = SSET_INITIALIZER(&peers);
@@ -261,11 +269,13 @@ struct setting {
 static const struct setting settings[] = {
     { "allowed-peers", "Interface", "other_config", check_peers },
     { "pod", "Interface", "other_config", NULL },
+    { "network-policy", "Interface", "other_config", NULL },
     { "path", "Interface", "other_config", check_path },
     { "path", "Bridge", "other_config", check_path },
     { "path", "Switch", "options", check_path },
     { "protect-traffic", "Switch", "options", check_bool },
     { "native", "Bridge", "other_config", check_native },
+    { "rules", "Bridge", "other_config", check_rules },
     { "bypass-ovn", "Bridge", "other_config", check_bool },
     { "remote", "Open_vSwitch", "external_ids", NULL },
     { "encap-ip", "Open_vSwitch", "external_ids", check_ip },

@@ -9,12 +9,10 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "dirs.h"
+#include "common/control-socket.h"
 #include "jsonrpc.h"
 #include "openvswitch/json.h"
 #include "openvswitch/poll-loop.h"
-#include "packets.h"
-#include "stream.h"
 #include "timeval.h"
 #include "util.h"
 
@@ -24,24 +22,6 @@ struct agent_call {
     char *problem;              /* Why 'rpc' is NULL. */
     long long int deadline;     /* time_msec(). */
 };
-
-/* Returns the agent's process id, or 0 if there is none. */
-static long int
-read_agent_pid(void)
-{
-    char *path = xasprintf("%s/ovs-pvrdmad.pid", ovs_rundir());
-    FILE *stream = fopen(path, "re");
-    long int pid = 0;
-
-    if (stream) {
-        if (fscanf(stream, "%ld", &pid) != 1 || pid < 0) {
-            pid = 0;
-        }
-        fclose(stream);
-    }
-    free(path);
-    return pid;
-}
 
 static char *
 no_agent(const char *detail)
@@ -53,42 +33,19 @@ no_agent(const char *detail)
                      detail);
 }
 
-static void
-open_rpc(struct agent_call *call)
-{
-    long int pid = read_agent_pid();
-    struct stream *stream;
-
-    if (!pid) {
-        char *detail = xasprintf("there is no %s/ovs-pvrdmad.pid",
-                                 ovs_rundir());
-        call->problem = no_agent(detail);
-        free(detail);
-        return;
-    }
-
-    char *name = xasprintf("unix:%s/ovs-pvrdmad.%ld.ctl", ovs_rundir(), pid);
-    int error = stream_open(name, &stream, DSCP_DEFAULT);
-    if (error) {
-        char *detail = xasprintf("%s: %s", name, ovs_strerror(error));
-        call->problem = no_agent(detail);
-        free(detail);
-    } else {
-        call->rpc = jsonrpc_open(stream);
-    }
-    free(name);
-}
-
 /* Sends 'command' with the 'argc' arguments in 'argv'. */
 struct agent_call *
 agent_call_start(const char *command, int argc, const char *argv[],
                  int timeout_ms)
 {
     struct agent_call *call = xzalloc(sizeof *call);
+    char *problem = control_socket_open("ovs-pvrdmad", &call->rpc);
 
     call->deadline = time_msec() + timeout_ms;
-    open_rpc(call);
-    if (call->rpc) {
+    if (problem) {
+        call->problem = no_agent(problem);
+        free(problem);
+    } else {
         struct json *params = json_array_create_empty();
 
         for (int i = 0; i < argc; i++) {

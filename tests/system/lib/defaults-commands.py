@@ -72,6 +72,12 @@ def test_restrictions():
         want_refusal(disk, qemu, cause)
         vsctl('set', table, 'disk', setting, host='h2')
         wait_for('h2', lambda: 'neither migrate' not in doctor('h1'))
+    for host in 'h1', 'h2':
+        vsctl('add-port br0 tap -- set Interface tap '
+              f'external_ids:attached-mac=\\"{state("h1", "disk")["mac"]}\\" '
+              '-- set Interface disk options:companion=tap', host=host)
+        wait_for('the companion', lambda host=host: (host == 'h1') == (
+            'lacks options:companion' in doctor('h1')))
     change('sync')
     qemu.move()
     wait_for('the port', lambda: state('h2', 'disk')['state'] == 'up')

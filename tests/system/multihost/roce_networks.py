@@ -142,7 +142,7 @@ def test_rules():
     with running():
         assert 'OpenFlow' not in doctor()
         vsctl('set-fail-mode dvs0 secure')
-        wait_for('the hint', lambda: 'only to path roce' in doctor())
+        wait_for('the hint', lambda: 'for path roce its OpenFlow' in doctor())
         assert 'do not see' not in doctor() + ask(f'trace h1p1 {ARRAY}')
         assert 'drop the address resolution' in doctor()
         add_flow('arp,actions=normal')

@@ -214,7 +214,7 @@ test_path_pinned_and_unfit(void)
         dst.hca_trusted = i;
         path_view_init(&view);
         path_view_add(&view, &dst);
-        path_decide_pair(&view, &src, dst.gids[0], PORT_QP_RC, &qp, &d);
+        path_decide_pair(&view, &src, NULL, dst.gids[0], PORT_QP_RC, &qp, &d);
         CU_ASSERT_EQUAL(d.path, PORT_PATH_NONE);
         path_view_uninit(&view);
     }

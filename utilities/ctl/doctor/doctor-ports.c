@@ -98,7 +98,7 @@ format_separation(const char *bridge, const char *name, bool is_defined)
                              SHELL_WORD(name), SHELL_WORD(name)));
     char *all = xasprintf("%s, or, if all tenants may reach each other, "
                           "\"ovs-vsctl set Bridge %s other_config:"
-                          "pvrdma-bypass-ovn=true\"; see "
+                          "pvrdma-rules=warn\"; see "
                           "Documentation/howto/ovn.rst", own,
                           SHELL_WORD(bridge));
 
@@ -289,6 +289,41 @@ check_ipsec(struct doctor *doctor, const char *name, const struct json *port)
     sset_destroy(&seen);
 }
 
+/* Lists the peers that the network's rules do not clearly pass.  A denial that
+ * is obeyed is what the operator asked for. */
+static void
+check_rules(struct doctor *doctor, const char *name, const struct json *port)
+{
+    const struct json *pairs = probe_get(port, "rules", JSON_ARRAY);
+    const struct json *pair;
+
+    for (size_t i = 0; (pair = probe_get_element(pairs, i)); i++) {
+        bool is_denied = !strcmp(probe_get_string(pair, "verdict"), "denied");
+        const char *peer = probe_get_string(pair, "peer_port");
+        const char *reason = probe_get_string(pair, "reason");
+        const char *partial = probe_get_string(pair, "partial");
+
+        if (is_denied && probe_get(pair, "ignored", JSON_TRUE)) {
+            doctor_report(doctor, DOCTOR_WARN, "rules", "allow UDP port 4791 "
+                          "both ways, or set options:router-mac, before you "
+                          "remove other_config:pvrdma-rules", "%s reaches %s "
+                          "only by pvrdma-rules=warn: RoCEv2 is dropped %s",
+                          name, peer, reason);
+        } else if (is_denied) {
+            doctor_report(doctor, DOCTOR_OK, "rules", NULL, "%s is kept from "
+                          "%s: RoCEv2 is dropped %s", name, peer, reason);
+        } else if (reason[0]) {
+            doctor_report(doctor, DOCTOR_WARN, "rules", "see that the two "
+                          "agents run, and that ovs-vswitchd has its flows",
+                          "%s: RoCEv2 is not known to pass %s", name, reason);
+        } else if (partial[0]) {
+            doctor_report(doctor, DOCTOR_WARN, "rules", "keep VLANs or lists "
+                          "of peers meanwhile", "%s: the rules on the side of "
+                          "%s are not seen, since %s", name, peer, partial);
+        }
+    }
+}
+
 static void
 check_port(struct doctor *doctor, const char *name)
 {
@@ -307,6 +342,7 @@ check_port(struct doctor *doctor, const char *name)
             check_native(doctor, name);
         }
         check_vm(doctor, name, port);
+        check_rules(doctor, name, port);
         check_relays(doctor, name, port);
         check_ipsec(doctor, name, port);
         doctor_check_tap(doctor, name, port);

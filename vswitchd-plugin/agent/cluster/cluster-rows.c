@@ -24,6 +24,7 @@
 #include "common/gateway-keys.h"
 #include "common/host-features.h"
 #include "common/port-terms.h"
+#include "common/value.h"
 #include "openvswitch/shash.h"
 #include "ovsdb-idl.h"
 #include "ovsdb/pvrdma-idl.h"
@@ -346,6 +347,17 @@ fill_options(const struct port *port, struct smap *options)
         smap_add_format(options, "pod", "%s/%s", policy->pod.namespace,
                         policy->pod.name);
     }
+    if (policy->network_policy) {
+        smap_add(options, "network-policy", policy->network_policy);
+    }
+    if (port->options.companion) {
+        char tunnel[INET6_ADDRSTRLEN] = "true";
+
+        if (ipv6_addr_is_set(&port->tunnel)) {
+            value_format_ip(&port->tunnel, tunnel);
+        }
+        smap_add(options, "companion", tunnel);
+    }
     if (port->gateway_for) {
         smap_add(options, GATEWAY_KEY_FOR, port->gateway_for);
     }
@@ -394,6 +406,9 @@ put_terms(const struct port *port, struct smap *options)
     }
     if (port->is_disabled) {
         smap_add(options, PORT_TERMS_DISABLED, "true");
+    }
+    if (!port->options.companion || port->policy.ignores_rules) {
+        smap_add(options, PORT_TERMS_UNRULED, "true");
     }
     if (port_is_faulty(port)) {
         smap_add(options, PORT_TERMS_FAULTY, "true");

@@ -14,14 +14,12 @@
 #include "agent/config/host-config.h"
 #include "agent/util/helper.h"
 #include "agent/util/programs.h"
-#include "daemon.h"
+#include "common/control-socket.h"
 #include "dirs.h"
 #include "jsonrpc.h"
 #include "openvswitch/json.h"
 #include "openvswitch/poll-loop.h"
 #include "openvswitch/vlog.h"
-#include "socket-util.h"
-#include "stream.h"
 #include "timeval.h"
 #include "util.h"
 
@@ -40,35 +38,21 @@ is_local(const char *remote)
     return !strncmp(remote, "unix:", 5);
 }
 
-/* Returns the control socket of the local ovsdb-server, malloc()ed, or NULL
- * if none runs. */
-static char *
-find_server(void)
-{
-    char *pidfile = xasprintf("%s/ovsdb-server.pid", ovs_rundir());
-    pid_t pid = access(pidfile, R_OK) ? -ENOENT : read_pidfile(pidfile);
-
-    free(pidfile);
-    return pid < 0 ? NULL : xasprintf("unix:%s/ovsdb-server.%ld.ctl",
-                                      ovs_rundir(), (long int) pid);
-}
-
 /* Asks the server to serve the host's database, if there is one. */
 static void
 ask(void)
 {
     char *file = xasprintf("%s/pvrdma.db", ovs_dbdir());
-    char *server = access(file, R_OK) ? NULL : find_server();
-    struct stream *stream;
 
-    if (server && !stream_open(server, &stream, DSCP_DEFAULT)) {
+    if (!access(file, R_OK)) {
+        free(control_socket_open("ovsdb-server", &rpc));
+    }
+    if (rpc) {
         struct json *params = json_array_create_1(json_string_create(file));
 
-        rpc = jsonrpc_open(stream);
         jsonrpc_send(rpc, jsonrpc_create_request("ovsdb-server/add-db",
                                                  params, NULL));
     }
-    free(server);
     free(file);
 }
 

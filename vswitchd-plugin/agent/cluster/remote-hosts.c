@@ -13,6 +13,7 @@
 #include "agent/config/host-config.h"
 #include "common/gateway-keys.h"
 #include "common/host-digest.h"
+#include "common/host-features.h"
 #include "common/host-names.h"
 #include "hash.h"
 #include "ovsdb/pvrdma-idl.h"
@@ -122,6 +123,7 @@ remote_hosts_read(struct ovsdb_idl *idl, const char *own_name,
         host->drained = row->drain;
         host->hca = remote_uplinks_has_word(
             smap_get_def(&row->features, "paths", ""), "hca");
+        host->knows_rules = smap_get(&row->features, HOST_FEATURE_RULES);
         host->path.name = host->name;
         host->path.unreachable
             = row->encap_ip[0] ? NULL

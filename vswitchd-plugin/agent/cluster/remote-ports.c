@@ -23,6 +23,7 @@
 #include "agent/config/policy.h"
 #include "base/text.h"
 #include "common/gateway-keys.h"
+#include "common/value.h"
 #include "hash.h"
 #include "openvswitch/shash.h"
 #include "ovsdb/pvrdma-idl.h"
@@ -140,6 +141,7 @@ remote_port_destroy(struct remote_port *port)
     free(port->reason);
     free(port->pinned_by);
     free(port->pod_namespace);
+    free(port->network_policy);
     free(port->gateway_for);
     smap_destroy(&port->gateway_keys);
     sset_destroy(&port->allowed_peers);
@@ -440,12 +442,16 @@ add_port(const struct pvrec_port_binding *binding,
     sset_from_delimited_string(&port->allowed_peers, peers ? peers : "",
                                ",");
     port->pod_namespace = pod ? xmemdup0(pod, strcspn(pod, "/")) : NULL;
+    port->network_policy = nullable_xstrdup(smap_get(options,
+                                                     "network-policy"));
     port->gateway_for = nullable_xstrdup(smap_get(options, GATEWAY_KEY_FOR));
     read_gateway_keys(options, &port->gateway_keys);
     port->max_rate = smap_get_ullong(options, "max-rate", 0);
     port->namespace_id = lp ? lp->namespace_id : 0;
     port->roce_mtu = smap_get_uint(options, "roce", 0);
     port->has_mac = eth_addr_from_string(binding->mac, &port->mac);
+    free(value_parse_ip(smap_get_def(options, "companion", ""),
+                        &port->tunnel));
     port->path = (struct path_port) {
         .name = port->name, .bridge = port->bridge,
         .vlan = get_vlan(binding, lp),
@@ -463,7 +469,9 @@ add_port(const struct pvrec_port_binding *binding,
         .cluster_peers = logical_port_get_peers(lp),
         .group = lp ? lp->group : NULL,
         .pod_namespace = port->pod_namespace,
+        .network_policy = port->network_policy,
         .gateway_for = port->gateway_for,
+        .has_companion = smap_get(options, "companion"),
         .hca_off = smap_get(options, GATEWAY_KEY_OFF),
         .defined = smap_get(options, "defined"),
         .is_protected = smap_get_bool(options, "protected", false),

@@ -38,12 +38,14 @@ struct remote_port {
     char *reason;               /* Why it is down. */
     char *pinned_by;
     char *pod_namespace;        /* NULL if it is no pod's port. */
+    char *network_policy;
     char *gateway_for;
     struct smap gateway_keys;   /* Its options of common/gateway-keys.h. */
     uint64_t max_rate;          /* Bits a second; 0: no limit. */
     uint64_t namespace_id;
     bool has_mac;               /* Did its host write a valid 'mac'? */
     struct eth_addr mac;
+    struct in6_addr tunnel;     /* Where OVN's tunnels end there, or zeros. */
     unsigned int roce_mtu;      /* 0: its VM cannot take path roce. */
     struct sset allowed_peers;
     uint8_t (*gids)[16];

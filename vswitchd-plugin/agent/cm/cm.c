@@ -14,7 +14,6 @@
 #include "agent/cluster/cluster.h"
 #include "agent/cluster/grace-period.h"
 #include "agent/cluster/logical-ports.h"
-#include "agent/cluster/remote-ports.h"
 #include "agent/cm/cm-native.h"
 #include "agent/cm/cm-private.h"
 #include "agent/gateway/gateways.h"
@@ -59,8 +58,9 @@ static struct vlog_rate_limit rl = VLOG_RATE_LIMIT_INIT(5, 20);
  * further ones. */
 #define MAX_UNREAD 1024
 
-/* In place of a host: a request waits for its gateway to start. */
-#define GATEWAY_HOST ""
+/* In place of a host: a request waits for its gateway to start, or for the
+ * verdict of the network's rules. */
+#define OWN_HOST ""
 #define TCP_PORT_SPACE 0x106U
 
 /* A message to be sent again. */
@@ -76,6 +76,7 @@ static struct hmap ends = HMAP_INITIALIZER(&ends);
 static struct hmap services = HMAP_INITIALIZER(&services);
 static struct ovs_list waiting = OVS_LIST_INITIALIZER(&waiting);
 static long long int due = LLONG_MAX;   /* When the first has waited. */
+static bool may_retry;                  /* What waits for OWN_HOST. */
 
 static const uint8_t nobody[PORT_CM_ID_SIZE];
 
@@ -517,7 +518,7 @@ redirect(struct cm_end *end, const struct port_msg_cm *msg, const char **hostp)
 
     const uint8_t *gid = gateways_ask(end->session->port, msg->peer_gid);
     if (!gid) {
-        *hostp = GATEWAY_HOST;
+        *hostp = OWN_HOST;
         return EAGAIN;
     }
     port_msg_init(&out.hdr, PORT_MSG_CM, sizeof out, 0);
@@ -537,14 +538,17 @@ route(struct cm_end *end, const struct port_msg_cm *msg, const char **hostp)
     const struct port *port = end->session->port;
     struct path_decision d;
 
-    path_decide(registry_get_view(), &port->path, msg->peer_gid, PORT_QP_RC,
-                &d);
+    path_decide_pair(registry_get_view(), &port->path, msg->own_gid,
+                     msg->peer_gid, PORT_QP_RC, NULL, &d);
     bool waits = d.dst && d.answer == PORT_ANSWER_WAITING;  /* For a host. */
     bool asks = !memcmp(msg->peer, nobody, sizeof nobody);
     if (asks && port->gateway_for) {
         return EACCES;
     } else if (asks && d.by_gateway) {
         return redirect(end, msg, hostp);
+    } else if (asks && d.dst && d.verdict != PATH_VERDICT_PASS) {
+        *hostp = OWN_HOST;
+        return EAGAIN;
     } else if (asks && d.held_path) {
         return unless_new(ENETDOWN);    /* A request for a new connection. */
     } else if (d.answer == PORT_ANSWER_WAITING && !d.dst && !d.native) {
@@ -694,6 +698,27 @@ cm_session_gone(struct session *s)
 
 /* Other hosts. */
 
+/* Delivers 'msg' to 'port', if the port 'from' of 'host' may send it. */
+static int
+take_far(const struct port *port, const char *host, const char *from,
+         const struct port_msg_cm *msg)
+{
+    bool asks = !memcmp(msg->peer, nobody, sizeof nobody);
+    struct path_decision d;
+
+    path_decide_pair(registry_get_view(), &port->path, msg->peer_gid,
+                     msg->own_gid, PORT_QP_RC, NULL, &d);
+    if (!asks) {
+        path_decision_keep(&d);
+    }
+    if (!path_is_at(d.dst, host, from) || (asks && d.dst->gateway_for)) {
+        return unless_new(EHOSTUNREACH);
+    }
+    return asks && d.verdict != PATH_VERDICT_PASS ? ENOBUFS
+           : d.path == PORT_PATH_TCP || d.path == PORT_PATH_HCA
+           ? cm_deliver(port, msg) : unless_new(EHOSTUNREACH);
+}
+
 void
 cm_handle_far(const char *host, const struct json *params)
 {
@@ -707,12 +732,8 @@ cm_handle_far(const char *host, const struct json *params)
         return;
     }
     const struct port *port = far_held_find_port(bridge, from, msg.peer_gid);
-    const struct remote_port *sender = remote_port_lookup(bridge, from);
-    bool gateway_asks = sender && sender->gateway_for
-                        && !memcmp(msg.peer, nobody, sizeof nobody);
-    int error = !port || gateway_asks
-                || !far_held_check(port, PORT_QP_RC, host, from, msg.own_gid)
-                ? unless_new(EHOSTUNREACH) : cm_deliver(port, &msg);
+    int error = port ? take_far(port, host, from, &msg)
+                     : unless_new(EHOSTUNREACH);
     if (error == ECONNREFUSED && memcmp(msg.peer, nobody, sizeof nobody)) {
         error = unless_new(error);
     }
@@ -799,7 +820,7 @@ retry(const char *host)
         struct port_msg_cm msg = w->msg;
         struct cm_end *end = w->end;
         bool in_vain = w->host && !host;
-        bool may_come = in_vain && (!strcmp(w->host, GATEWAY_HOST)
+        bool may_come = in_vain && (!strcmp(w->host, OWN_HOST)
                                     || peers_is_connecting(w->host));
 
         msg.tries += !w->host;
@@ -820,14 +841,26 @@ cm_host_up(const char *host)
     retry(host);
 }
 
+/* The switch changed: a request may have its verdict. */
+void
+cm_recheck(void)
+{
+    cm_native_recheck();
+    may_retry = true;
+    if (!ovs_list_is_empty(&waiting)) {
+        poll_immediate_wake();
+    }
+}
+
 void
 cm_run(void)
 {
     const struct waiting *w;
 
     cm_native_run();
-    if (gateways_run()) {
-        retry(GATEWAY_HOST);
+    if (gateways_run() || may_retry) {
+        may_retry = false;
+        retry(OWN_HOST);
     }
     handover_run();
     if (time_msec() >= due) {

@@ -39,6 +39,7 @@ struct json *cm_services_to_json(const struct session *);
 void cm_handle_far(const char *host, const struct json *params);
 void cm_handle_failed(const char *host, const struct json *params);
 void cm_host_up(const char *host);
+void cm_recheck(void);
 void cm_run(void);
 void cm_wait(void);
 

@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "agent/config/complaints.h"
-#include "agent/config/ovn.h"
+#include "agent/config/policy.h"
 #include "base/text.h"
 #include "common/definition.h"
 #include "common/roce-options.h"
@@ -65,7 +65,8 @@ audit_keys(const struct subject *s, const char *column, const struct smap *map)
 
     SMAP_FOR_EACH (node, map) {
         bool with_value = (s->with_values || !strcmp(node->key, PEERS_KEY)
-                           || !strcmp(node->key, OVN_BYPASS_KEY));
+                           || !strcmp(node->key, POLICY_RULES_KEY)
+                           || !strcmp(node->key, POLICY_BYPASS_KEY));
 
         if (!strcmp(node->key, DEFINITION_MARK)
             || !strcmp(node->key, ROCE_TAP_MARK)
@@ -215,7 +216,7 @@ audit_iface_ids(const struct ovsrec_bridge *br)
 
         for (size_t j = 0; j < port->n_interfaces; j++) {
             const struct ovsrec_interface *iface = port->interfaces[j];
-            const char *id = ovn_get_iface_id(iface);
+            const char *id = smap_get(&iface->external_ids, "iface-id");
             const struct ovsrec_interface *other
                 = id ? shash_find_data(&seen, id) : NULL;
 
@@ -230,26 +231,16 @@ audit_iface_ids(const struct ovsrec_bridge *br)
     shash_destroy(&seen);
 }
 
-/* Complains of a 'column' that gives a bridge OpenFlow rules of its own. */
-static void
-audit_rules(const struct subject *s, bool is_set, const char *column,
-            bool has_roce)
+/* Is 'br' meant to forward by OpenFlow rules?  OVN's bridge always is. */
+bool
+audit_has_rules(const struct ovsrec_bridge *br)
 {
-    if (!has_roce) {
-        audit_column(s, is_set, column, "OpenFlow rules do not see it; "
-                     "restrict it with tag, protected or other_config:"
-                     PEERS_KEY);
-    } else if (is_set && !s->foreign) {
-        complaints_add(s->bridge, s->port, xasprintf(
-            "%s of Bridge %s applies only to path roce, where the OpenFlow "
-            "rules must forward the frames of each VM's tap; restrict the "
-            "other paths with tag, protected or other_config:" PEERS_KEY,
-            column, s->record));
-    }
+    return br->n_controller
+           || nullable_string_is_equal(br->fail_mode, "secure");
 }
 
 static void
-audit_bridge(const struct ovsrec_bridge *br, bool is_ovns)
+audit_bridge(const struct ovsrec_bridge *br)
 {
     struct subject s = { .table = "Bridge", .record = br->name,
                          .foreign = true };
@@ -279,14 +270,14 @@ audit_bridge(const struct ovsrec_bridge *br, bool is_ovns)
     smap_destroy(&companions);
     audit_keys(&s, "other_config", &br->other_config);
     audit_keys(&s, "external_ids", &br->external_ids);
-    audit_rules(&s, br->n_controller, "controller", has_roce);
-    if (is_ovns) {
-        /* ovn-controller enforces its fail_mode.  What that means for each
-         * port is reported by agent/port/separation.c. */
+    if (has_roce && !s.foreign && audit_has_rules(br)) {
+        complaints_add(s.bridge, NULL, xasprintf(
+            "Bridge %s has a controller or fail_mode=secure: for path roce "
+            "its OpenFlow rules must forward the frames of each VM's tap",
+            br->name));
+    }
+    if (audit_has_rules(br)) {
         audit_iface_ids(br);
-    } else {
-        audit_rules(&s, br->fail_mode && !strcmp(br->fail_mode, "secure"),
-                    "fail_mode", has_roce);
     }
 }
 
@@ -303,9 +294,7 @@ audit_local(const struct ovsdb_idl *ovs_idl)
         audit_keys(&s, "external_ids", &ovs->external_ids);
     }
     OVSREC_BRIDGE_FOR_EACH (br, ovs_idl) {
-        audit_bridge(br, ovs && ovn_manages_bridge(&ovs->external_ids,
-                                                   br->name,
-                                                   &br->external_ids));
+        audit_bridge(br);
     }
 }
 

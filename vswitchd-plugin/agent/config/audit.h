@@ -16,9 +16,13 @@
  *
  * Thread-safety: one thread. */
 
+#include <stdbool.h>
+
 struct ovsdb_idl;
+struct ovsrec_bridge;
 
 void audit_add_columns(struct ovsdb_idl *ovs_idl);
+bool audit_has_rules(const struct ovsrec_bridge *);
 void audit_local(const struct ovsdb_idl *ovs_idl);
 void audit_cluster(const struct ovsdb_idl *pvrdma_idl);
 

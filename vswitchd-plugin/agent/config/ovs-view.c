@@ -170,8 +170,7 @@ policing_of(const struct ovsrec_interface *iface)
     };
 }
 
-/* Returns the Interface 'name' of 'br', or NULL. */
-static const struct ovsrec_interface *
+static void
 follow_companion(const struct ovsrec_bridge *br, const char *name,
                  struct port_config *config)
 {
@@ -202,13 +201,12 @@ follow_companion(const struct ovsrec_bridge *br, const char *name,
                     "mod-port %s %s up)", name, SHELL_WORD(br->name),
                     SHELL_WORD(name)));
             }
-            return iface;
+            return;
         }
     }
     set_problem(config, xasprintf("its companion %s is not on bridge %s: add "
                                   "it, or remove options:companion", name,
                                   br->name));
-    return NULL;
 }
 
 static struct port_config *
@@ -246,12 +244,17 @@ port_config_create(const struct ovsrec_open_vswitch *ovs,
 
     char *companion = value_trim(smap_get_def(&config->options, "companion",
                                               ""));
-    const struct ovsrec_interface *tap = NULL;
     if (companion[0] && strcmp(companion, iface->name)) {
-        tap = follow_companion(br, companion, config);
+        follow_companion(br, companion, config);
     }
     free(companion);
-    config->ovn_role = ovn_get_role(&ovs->external_ids, br, iface, tap);
+    config->has_rules = audit_has_rules(br);
+    config->has_iface_id = smap_get_def(&iface->external_ids, "iface-id",
+                                        "")[0];
+    if (config->has_rules) {
+        free(value_parse_ip(smap_get_def(&ovs->external_ids, "ovn-encap-ip",
+                                         ""), &config->tunnel));
+    }
     if (policy_problem) {
         set_problem(config, policy_problem);
     }

@@ -20,7 +20,6 @@
 #include <stdint.h>
 
 #include "agent/config/host-config.h"
-#include "agent/config/ovn.h"
 #include "agent/config/policy.h"
 #include "openvswitch/shash.h"
 #include "openvswitch/types.h"
@@ -41,7 +40,9 @@ struct port_config {
     uint64_t definition_id;     /* Its id; 0: not known. */
     char *mark;                 /* Its DEFINITION_MARK, or NULL. */
     bool is_disabled;           /* It is administratively down. */
-    enum ovn_role ovn_role;     /* What it is to an ovn-controller. */
+    bool has_rules;             /* Its bridge forwards by OpenFlow rules. */
+    bool has_iface_id;          /* It stands for a logical port itself. */
+    struct in6_addr tunnel;     /* Where OVN's tunnels end here, or zeros. */
     char *problem;              /* Why it cannot be up, or NULL. */
     bool has_companion_mac;
     bool awaits_companion_mac;  /* ovs-vswitchd has not written it yet. */

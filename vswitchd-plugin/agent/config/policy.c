@@ -57,6 +57,18 @@ policy_set_peers(struct policy *policy, const char *value)
     policy->restricted = !everybody;
 }
 
+/* A wrong value enforces; agent/config/audit.c complains of it. */
+static bool
+ignores_rules(const struct smap *bridge_config)
+{
+    const char *rules = smap_get(bridge_config, POLICY_RULES_KEY);
+    bool bypass = false;
+
+    free(value_parse_bool(smap_get_def(bridge_config, POLICY_BYPASS_KEY, ""),
+                          &bypass));
+    return rules ? value_is_word(rules, "warn") : bypass;
+}
+
 /* Fills '*policy' from the other_config columns of an Interface and of its
  * Bridge.  Returns NULL, or a malloc()ed sentence about a mistake; '*policy'
  * is to be freed by policy_uninit() in both cases. */
@@ -72,12 +84,15 @@ policy_init(struct policy *policy, const char *interface,
     const char *pod = smap_get(interface_config, "pvrdma-pod");
 
     *policy = (struct policy) { .pin = PORT_PATH_NONE };
+    policy->ignores_rules = ignores_rules(bridge_config);
     sset_init(&policy->allowed_peers);
     if (pod && !pod_name_from_string(pod, &policy->pod)) {
         return xasprintf("other_config:pvrdma-pod of Interface %s must be "
                          "NAMESPACE/POD, in lower case, not \"%s\"", interface,
                          pod);
     }
+    policy->network_policy = nullable_xstrdup(
+        smap_get(interface_config, "pvrdma-network-policy"));
     if (peers) {
         policy_set_peers(policy, peers);
     } else if (pod) {
@@ -101,6 +116,7 @@ void
 policy_uninit(struct policy *policy)
 {
     free(policy->pinned_by);
+    free(policy->network_policy);
     sset_destroy(&policy->allowed_peers);
 }
 
@@ -109,5 +125,6 @@ policy_clone(struct policy *dst, const struct policy *src)
 {
     *dst = *src;
     dst->pinned_by = nullable_xstrdup(src->pinned_by);
+    dst->network_policy = nullable_xstrdup(src->network_policy);
     sset_clone(&dst->allowed_peers, &src->allowed_peers);
 }

@@ -15,6 +15,9 @@
  *                                         "nobody", or "everybody"; empty:
  *                                         nobody (Interface only)
  *     pvrdma-pod=NAMESPACE/POD        the port's pod (Interface only)
+ *     pvrdma-network-policy=NAMES     what has narrowed that pod's peers
+ *     pvrdma-rules=enforce|warn       what a drop by the network's rules does
+ *                                     (Bridge only)
  *
  * Place: ovs-view.c reads it, port.c keeps it, agent/path/path-rules.c
  * acts on it.
@@ -29,15 +32,22 @@
 
 struct smap;
 
+#define POLICY_RULES_KEY "pvrdma-rules"
+
+/* Release 0.8.0 stored "true" here for what is now "warn". */
+#define POLICY_BYPASS_KEY "pvrdma-bypass-ovn"
+
 struct policy {
     enum port_path pin;         /* PORT_PATH_NONE: the rules choose. */
     char *pinned_by;            /* "Interface vm1" or "Bridge dvs0". */
     bool native_any;            /* Is every GID that is no port's that of a
                                  * native endpoint?  (Bridge only.) */
+    bool ignores_rules;         /* Is pvrdma-rules "warn"? */
     bool is_protected;          /* Port:protected, or its companion's. */
     bool restricted;            /* Does 'allowed_peers' count? */
     bool is_copy;               /* Is that the definition's list? */
     struct sset allowed_peers;  /* As in common/peer-list.h. */
+    char *network_policy;       /* That made the list, or NULL. */
     struct pod_name pod;        /* The pod that the port belongs to. */
 };
 

@@ -330,6 +330,8 @@ connect_evaluate(struct wish *w, bool asked)
     struct channel *claimed = wish_get_channel(w);
     if (claimed) {
         path_decision_keep(&d);
+    } else if (!migrates) {
+        path_decision_begin(&d);
     }
     bool far = path_is_far(d.dst);
     if (!far) {

@@ -290,8 +290,8 @@ far_wish_decide(const struct wish *w, struct path_decision *d)
 {
     const struct path_obstacles qp = far_wish_get_obstacles(w);
 
-    path_decide_pair(registry_get_view(), &w->session->port->path, w->peer_gid,
-                     w->qp_type, &qp, d);
+    path_decide_pair(registry_get_view(), &w->session->port->path, w->gid,
+                     w->peer_gid, w->qp_type, &qp, d);
 }
 
 /* Matching. */
@@ -720,8 +720,11 @@ ask_target(const struct far_wish *fw, const struct port *port)
     struct wish *w = s ? connect_lookup(s, fw->peer_qpn) : NULL;
     struct path_decision d;
 
-    path_decide(registry_get_view(), &port->path, fw->end.gid, fw->qp_type,
-                &d);
+    path_decide_pair(registry_get_view(), &port->path, fw->peer_gid,
+                     fw->end.gid, fw->qp_type, NULL, &d);
+    if (w && wish_get_channel(w)) {
+        path_decision_keep(&d);
+    }
 
     const struct binding_peer p = describe_peer(w, fw);
     const struct binding_event e = {
@@ -735,6 +738,11 @@ ask_target(const struct far_wish *fw, const struct port *port)
         && binding_is_live(w->binding.state)
         && binding_matches(&w->binding, &p)) {
         wish_set_far(w, fw->end.host, fw->end.port);
+
+        /* It was held back until now, so the other host has not heard it. */
+        if (binding_waits(w->binding.state)) {
+            far_wish_send(w);
+        }
     }
 
     unsigned int actions = wish_step(w, &p, &e, WISH_PEER_UNBOUND);

@@ -316,9 +316,18 @@ refuse_peer(struct path_query *q, struct path_decision *d,
         ds_destroy(&item);
         return true;
     } else if (!peer_list_admits(by->allowed_peers, &peer)) {
+        bool is_foreign = is_of_pod(by) && is_of_pod(other)
+                          && strcmp(by->pod_namespace, other->pod_namespace);
+
         d->dst = NULL;
-        if (is_of_pod(by) && is_of_pod(other)
-            && strcmp(by->pod_namespace, other->pod_namespace) != 0) {
+        if (is_of_pod(by) && by->network_policy) {
+            return refuse(q, d, PORT_ANSWER_REFUSED, guest_reason,
+                          "NetworkPolicy %s of namespace %s does not admit %s "
+                          "to %s: allow UDP port 4791 both ways%s",
+                          by->network_policy, by->pod_namespace, whom,
+                          by->name, is_foreign ? ", and give both namespaces "
+                          "one label ovs-pvrdma/group" : "");
+        } else if (is_foreign) {
             return refuse(q, d, PORT_ANSWER_REFUSED, guest_reason,
                           "namespace %s does not admit pods of namespace %s: "
                           "give both one label ovs-pvrdma/group",
@@ -382,6 +391,48 @@ rule_peer_allowed(struct path_query *q, struct path_decision *d)
     found(q, "%s", restricts_peers(src) || (dst && restricts_peers(dst))
           ? "each is an allowed peer of the other"
           : "neither port restricts its peers");
+    return false;
+}
+
+/* Without a verdict the other rules go on, and path.c holds their path back.
+ */
+static bool
+rule_network(struct path_query *q, struct path_decision *d)
+{
+    const struct path_port *src = q->src, *dst = q->dst;
+    const char *why = "";
+
+    if (!dst || dst == src || q->is_unjudged
+        || (!src->has_companion && !dst->has_companion)) {
+        found(q, "they apply between two ports, of which one has a companion");
+        return false;
+    }
+    if (joins_gateway(q)) {
+        return false;
+    }
+
+    enum path_verdict verdict = src->host->judge(src, q->src_gid, dst, q->gid,
+                                                 &why);
+    d->is_asking = verdict == PATH_VERDICT_ASKING;
+    d->verdict = src->ignores_rules ? PATH_VERDICT_PASS : verdict;
+    q->why_held = why;
+    if (d->verdict == PATH_VERDICT_DENIED) {
+        d->dst = NULL;
+        return refuse(q, d, PORT_ANSWER_REFUSED,
+                      "the network's rules do not allow this peer",
+                      "RoCEv2 is dropped %s (allow UDP port 4791, or set "
+                      "options:router-mac behind a router)", why);
+    }
+    if (!why[0]) {
+        found(q, "RoCEv2 passes %s", src->has_companion && dst->has_companion
+              ? "both ways" : "out of the port that has a companion");
+    } else {
+        found(q, "%s %s", src->ignores_rules
+              ? "pvrdma-rules=warn ignores that RoCEv2 does not pass"
+              : verdict == PATH_VERDICT_PASS
+              ? "the last verdict holds, while nothing is known"
+              : "RoCEv2 is not known to pass", why);
+    }
     return false;
 }
 
@@ -884,6 +935,7 @@ const struct path_rule path_rules[] = {
     { "destination port down", "is the destination port up?",
       rule_destination_up },
     { "peer not allowed", "may they talk?", rule_peer_allowed },
+    { PATH_RULE_NETWORK, "do the network's rules pass RoCEv2?", rule_network },
     { "hardware version", "are the hardware versions new enough?",
       rule_hw_version },
     { "native endpoint", "is the destination native?", rule_native },

@@ -27,11 +27,17 @@ struct path_query {
     const struct path_port *dst;        /* Found by the rule for it, or... */
     const struct path_native *native;   /* ...this. */
     const uint8_t *gid;                 /* Destination, or NULL. */
+    const uint8_t *src_gid;             /* NULL: any of 'src'. */
+    bool is_unjudged;                   /* The network is not asked. */
+    const char *why_held;               /* What it lacks for a verdict. */
     enum port_qp_type qp_type;
     struct path_obstacles qp;
     char gid_string[INET6_ADDRSTRLEN];
     struct path_step *step;             /* Traced: to be filled.  Or NULL. */
 };
+
+/* The rule that asks the network. */
+#define PATH_RULE_NETWORK "network's rules"
 
 struct path_rule {
     const char *name;

@@ -6,6 +6,7 @@
 #include "agent/path/path.h"
 
 #include <arpa/inet.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -30,24 +31,50 @@ path_uplink_find_gid(const struct path_uplink *uplink,
     return NULL;
 }
 
+/* A reason to hold back new connections. */
+struct hold {
+    const char *rule;
+    const char *question;
+    const char *guest_reason;
+};
+
+static const struct hold no_policy = {
+    "no policy", "is the cluster's policy known?",
+    "the host has no policy from its cluster yet",
+};
+static const struct hold no_verdict = {
+    PATH_RULE_NETWORK, "may a new connection begin?",
+    "the network's rules are being asked",
+};
+
 /* Holds back the path that the rules chose in '*d'.  Fills 'step' unless it is
  * NULL. */
 static void
-hold_back(const char *reason, struct path_decision *d, struct path_step *step)
+hold_back(const struct hold *hold, const char *reason, struct path_decision *d,
+          struct path_step *step)
 {
     d->held_path = d->path;
     d->path = PORT_PATH_NONE;
     d->answer = PORT_ANSWER_WAITING;
-    d->rule = "no policy";
+    d->rule = hold->rule;
     text_copy(d->reason, reason, sizeof d->reason);
-    text_copy(d->guest_reason, "the host has no policy from its cluster yet",
-              sizeof d->guest_reason);
+    text_copy(d->guest_reason, hold->guest_reason, sizeof d->guest_reason);
     if (step) {
         *step = (struct path_step) {
-            .rule = d->rule, .question = "is the cluster's policy known?",
-            .decided = true,
+            .rule = d->rule, .question = hold->question, .decided = true,
         };
         text_copy(step->found, reason, sizeof step->found);
+    }
+}
+
+/* Makes '*d' the decision for a connection that is neither bound nor moving.
+ */
+void
+path_decision_begin(struct path_decision *d)
+{
+    if (d->verdict == PATH_VERDICT_DOUBT && d->path != PORT_PATH_NONE) {
+        hold_back(&no_verdict, "the network's rules have stopped passing "
+                  "RoCEv2 between the ports", d, NULL);
     }
 }
 
@@ -89,7 +116,17 @@ ask_rules(struct path_query *q, struct path_decision *d,
                                 : q->dst ? q->dst->hold : NULL);
 
             if (hold && d->path != PORT_PATH_NONE) {
-                hold_back(hold, d, steps ? &steps[i + 1] : NULL);
+                hold_back(&no_policy, hold, d, steps ? &steps[i + 1] : NULL);
+                return i + 2;
+            }
+            if (d->verdict > PATH_VERDICT_DOUBT && d->path != PORT_PATH_NONE) {
+                char reason[sizeof d->reason];
+
+                snprintf(reason, sizeof reason, "RoCEv2 is not known to pass "
+                         "%s", q->why_held);
+                text_trim(reason);
+                hold_back(&no_verdict, reason, d,
+                          steps ? &steps[i + 1] : NULL);
                 return i + 2;
             }
             d->rule = rule->name;
@@ -122,17 +159,33 @@ path_decide_qp(const struct path_view *view, const struct path_port *src,
     const struct path_obstacles qp = { .no_hca = no_hca,
                                        .no_transport = no_hca };
 
-    path_decide_pair(view, src, dst_gid, qp_type, &qp, d);
+    path_decide_pair(view, src, NULL, dst_gid, qp_type, &qp, d);
 }
 
-/* The same for a QP that an HCA may serve in one way and not in the other. */
+/* The same for a QP at 'src_gid' that an HCA may serve in one way and not in
+ * the other.  'src_gid' and 'qp' may be NULL. */
 void
 path_decide_pair(const struct path_view *view, const struct path_port *src,
-                 const uint8_t dst_gid[16], enum port_qp_type qp_type,
-                 const struct path_obstacles *qp, struct path_decision *d)
+                 const uint8_t *src_gid, const uint8_t dst_gid[16],
+                 enum port_qp_type qp_type, const struct path_obstacles *qp,
+                 struct path_decision *d)
+{
+    struct path_query q = { .view = view, .src = src, .src_gid = src_gid,
+                            .gid = dst_gid, .qp_type = qp_type };
+
+    if (qp) {
+        q.qp = *qp;
+    }
+    ask_rules(&q, d, NULL);
+}
+
+/* Decides as if the network had no rules, and so starts no trace. */
+void
+path_decide_unjudged(const struct path_view *view, const struct path_port *src,
+                     const uint8_t dst_gid[16], struct path_decision *d)
 {
     struct path_query q = { .view = view, .src = src, .gid = dst_gid,
-                            .qp_type = qp_type, .qp = *qp };
+                            .is_unjudged = true, .qp_type = PORT_QP_RC };
 
     ask_rules(&q, d, NULL);
 }
@@ -181,10 +234,13 @@ path_trace(const struct path_view *view, const struct path_port *src,
 {
     struct path_query q = {
         .view = view, .src = src, .gid = dst_gid, .qp_type = qp_type,
+        .src_gid = src->n_gids ? src->gids[0] : NULL,
         .qp = { .no_offload = no_uplinks, .no_transport = no_uplinks },
     };
+    size_t n_steps = ask_rules(&q, d, steps);
 
-    return ask_rules(&q, d, steps);
+    path_decision_begin(d);
+    return n_steps;
 }
 
 /* Returns the uplink that 'host' uses for 'bridge', or NULL if none is up. */

@@ -31,7 +31,26 @@
 #include "openvswitch/hmap.h"
 #include "wire/port-msg.h"
 
+struct path_port;
 struct sset;
+
+/* What the network's rules say of two ports, the best first. */
+enum path_verdict {
+    PATH_VERDICT_PASS,
+    PATH_VERDICT_DOUBT,         /* They passed, and may not now: new
+                                 * connections wait, and moving ones do not. */
+    PATH_VERDICT_ASKING,        /* The first one is due in a moment. */
+    PATH_VERDICT_NONE,
+    PATH_VERDICT_DENIED,
+};
+
+/* Returns the verdict on two GIDs, or with a null 'src_gid' the best one on
+ * the ports.  Stores what does not pass in '*whyp', for immediate use. */
+typedef enum path_verdict path_judge(const struct path_port *src,
+                                     const uint8_t *src_gid,
+                                     const struct path_port *dst,
+                                     const uint8_t *dst_gid,
+                                     const char **whyp);
 
 /* An RDMA device of a host that a switch has as uplink. */
 struct path_uplink {
@@ -60,6 +79,7 @@ struct path_host {
     const struct path_uplink *uplinks;
     size_t n_uplinks;
     bool reached;               /* Its agent answers: a tunnel does. */
+    path_judge *judge;          /* Of this host alone. */
 };
 
 /* What the rules may know about a port. */
@@ -97,8 +117,11 @@ struct path_port {
                                          * which no host's replaces. */
     const char *group;          /* Its port group, or NULL. */
     const char *pod_namespace;  /* Empty or NULL if it is no pod's port. */
+    const char *network_policy; /* That made 'allowed_peers', or NULL. */
     bool defined;               /* Created from a central definition? */
     bool is_protected;          /* Does not reach other protected ports. */
+    bool has_companion;         /* The network's rules can see it. */
+    bool ignores_rules;         /* Its bridge has pvrdma-rules=warn. */
     bool hca_off;               /* Has options:hca=off. */
     bool for_vm;                /* Has or had a VM, or follows one. */
     const char *gateway_for;    /* The port whose NVMe gateway it is, or NULL.
@@ -149,6 +172,8 @@ struct path_decision {
                                  * carry as its transport. */
     bool by_gateway;            /* With REFUSED: a VM's rdma_cm requests are
                                  * redirected to its NVMe gateway. */
+    enum path_verdict verdict;  /* The network's, as far as it is obeyed. */
+    bool is_asking;             /* A first one is due, obeyed or not. */
     bool pinned;                /* Policy demands it. */
     const char *rule;           /* Name of the rule that decided. */
     char reason[256];           /* A sentence for the operator, with remedy. */
@@ -200,8 +225,12 @@ void path_decide_qp(const struct path_view *, const struct path_port *src,
                     const uint8_t dst_gid[16], enum port_qp_type,
                     const char *no_hca, struct path_decision *);
 void path_decide_pair(const struct path_view *, const struct path_port *src,
-                      const uint8_t dst_gid[16], enum port_qp_type,
-                      const struct path_obstacles *, struct path_decision *);
+                      const uint8_t *src_gid, const uint8_t dst_gid[16],
+                      enum port_qp_type, const struct path_obstacles *,
+                      struct path_decision *);
+void path_decide_unjudged(const struct path_view *,
+                          const struct path_port *src,
+                          const uint8_t dst_gid[16], struct path_decision *);
 void path_decide_ports(const struct path_port *src,
                        const struct path_port *dst, enum port_qp_type,
                        struct path_decision *);
@@ -210,6 +239,7 @@ bool path_admits_natives(const struct path_view *, const struct path_port *);
 bool path_is_far(const struct path_port *);
 bool path_is_at(const struct path_port *, const char *host, const char *port);
 void path_decision_keep(struct path_decision *);
+void path_decision_begin(struct path_decision *);
 size_t path_trace(const struct path_view *, const struct path_port *src,
                   const uint8_t dst_gid[16], enum port_qp_type,
                   const char *no_uplinks, struct path_decision *,

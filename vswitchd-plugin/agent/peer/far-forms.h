@@ -20,6 +20,9 @@ struct json;
 /* Of a message of rdma_cm that nobody listens to. */
 #define CM_MAX_TRIES 10
 
+/* The greatest "enum finding" of agent/rules/verdict.h. */
+#define MAX_FINDING 4
+
 const char *far_forms_check(const char *method, const struct json *params);
 
 #endif /* agent/peer/far-forms.h */

@@ -133,6 +133,7 @@ note_holder(struct port *port, const struct ownership *o)
         if (m->holder) {
             history_add("port %s moved from host %s to host %s", port->name,
                         m->holder, o->holder);
+            m->moved_at = time_msec();
         }
         free(m->holder);
         m->holder = xstrdup(o->holder);

@@ -37,6 +37,7 @@ struct mobility {
     bool has_gone_on;           /* Its VM has run since the agent's start. */
 
     /* In time_msec(). */
+    long long int moved_at;     /* Its holder last changed; 0: never. */
     long long int used_until;   /* It counts as in use. */
     long long int wanted_since; /* When 'turn.wanted' became true. */
 };

@@ -386,7 +386,9 @@ port_configure(struct port *port, const struct port_config *config,
     free(port->mark);
     port->mark = nullable_xstrdup(config->mark);
     port->is_disabled = config->is_disabled;
-    port->separation.role = config->ovn_role;
+    port->separation.has_rules = config->has_rules;
+    port->separation.has_iface_id = config->has_iface_id;
+    port->tunnel = config->tunnel;
     port->vlan = config->vlan;
     port_follow_vlan(port);
     free(port->problem);
@@ -521,8 +523,11 @@ port_update_state(struct port *port, const struct path_host *host)
         .cluster_peers = logical_port_get_peers(lp),
         .group = lp ? lp->group : NULL,
         .pod_namespace = port->policy.pod.namespace,
+        .network_policy = port->policy.network_policy,
         .defined = port->defined,
         .is_protected = port->policy.is_protected,
+        .has_companion = port->options.companion,
+        .ignores_rules = port->policy.ignores_rules,
         .hca_off = port->options.hca_off,
         .for_vm = port->for_vm || logical_port_follows_vm(lp),
         .gateway_for = port->gateway_for,

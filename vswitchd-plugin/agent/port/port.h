@@ -88,7 +88,8 @@ struct port {
     struct policing policing, companion_policing;
     char *config_error;         /* Why the latest options are not in force. */
     char *problem;              /* The database's reason to be down. */
-    struct separation separation;       /* From other tenants of OVN. */
+    struct separation separation;       /* If it has no companion. */
+    struct in6_addr tunnel;     /* As in struct port_config. */
     char *socket_error;         /* Why there is no socket, or not its owner's;
                                  * tried again at 'mend_at'. */
     long long int mend_at;
@@ -142,6 +143,7 @@ struct port {
     uint64_t n_accepted;        /* Connections. */
     uint64_t n_refused;         /* HELLOs refused. */
     uint64_t n_denied;          /* Connections refused: port/denials.h. */
+    uint64_t n_rule_denials;    /* Pairs that the network's rules denied. */
     uint64_t n_violations;      /* Sessions closed for misbehaviour. */
     uint64_t n_tickets_refused; /* Forged, foreign, replayed, over limits. */
     uint64_t past_refusals[PORT_N_REFUSALS]; /* Of sessions that ended. */

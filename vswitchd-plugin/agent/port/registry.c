@@ -544,6 +544,12 @@ registry_set_host_name(const char *name)
     own_host.name = own_name;
 }
 
+void
+registry_set_judge(path_judge *judge)
+{
+    own_host.judge = judge;
+}
+
 /* Makes the ports what 'configs', "struct port_config"s by name, want. */
 void
 registry_update(const struct shash *configs)

@@ -35,6 +35,7 @@ void registry_destroy(bool remove_sockets);
 void registry_update(const struct shash *configs);
 void registry_refresh(void);
 void registry_refresh_soon(void);
+void registry_set_judge(path_judge *);
 void registry_set_host_name(const char *name);
 struct port *registry_add_gateway(const struct port_config *, const char *vm);
 void registry_change_gateway(struct port *, const struct port_config *);

@@ -63,14 +63,15 @@ separation_update(struct port *port)
     struct separation *s = &port->separation;
     char *reason = NULL;
     char *warning = NULL;
+    bool is_unseen = s->has_rules && !port->options.companion
+                     && !port->policy.ignores_rules;
 
-    if (s->role == OVN_ROLE_UNBOUND) {
+    if (is_unseen && !s->has_iface_id) {
         warning = xasprintf(
-            "OVN manages bridge %s, but its rules do not apply to RDMA: this "
-            "port has no iface-id, and reaches every port that VLANs and "
-            "lists of peers allow; check those, and give it an iface-id of "
-            "its own or a companion with one", port->bridge);
-    } else if (s->role == OVN_ROLE_TENANT && !port->vlan) {
+            "the OpenFlow rules of bridge %s do not apply between ports "
+            "without a companion: give it one, or check its VLAN and its list "
+            "of peers", port->bridge);
+    } else if (is_unseen && !port->vlan) {
         const struct sset *own = (port->policy.restricted
                                   ? &port->policy.allowed_peers : NULL);
         const struct sset *central = logical_port_get_peers(
@@ -79,13 +80,13 @@ separation_update(struct port *port)
         /* The reason is short because a trace quotes it in 256 bytes. */
         if (!own && !central) {
             reason = xasprintf(
-                "OVN's rules for its iface-id do not apply to RDMA: give it a "
+                "the rules for its iface-id need a companion: give it one, a "
                 "VLAN (tag) or a list of peers (pvrdma-allowed-peers), or set "
-                "other_config:" OVN_BYPASS_KEY "=true on Bridge %s",
+                "other_config:" POLICY_RULES_KEY "=warn on Bridge %s",
                 port->bridge);
         } else if (admits_by_address(own) && admits_by_address(central)) {
             warning = xstrdup(
-                "its list of peers has addresses, which other tenants of OVN "
+                "its list of peers has addresses, which other tenants "
                 "may use too: list ports or port groups instead, or give the "
                 "tenant a VLAN");
         }

@@ -4,13 +4,14 @@
 #ifndef AGENT_PORT_SEPARATION_H
 #define AGENT_PORT_SEPARATION_H 1
 
-/* Separation of OVN's tenants.
- * ============================
+/* Ports that the network's rules cannot see.
+ * ==========================================
  *
- * OVN separates its logical ports with OpenFlow rules, which RDMA traffic does
- * not pass.  So a tenant's port (agent/config/ovn.h) is down unless it has a
- * VLAN or a list of peers.  Either suffices on one port of a pair, because the
- * path rules compare both VLANs and ask both ports' lists.
+ * Only a port with a companion can be traced (agent/rules/rules.h).  On a
+ * bridge with OpenFlow rules any other port gets a warning.  If it has an
+ * iface-id it is a tenant's, and is down unless it has a VLAN or a list of
+ * peers.  Either suffices on one port of a pair, because the path rules
+ * compare both VLANs and ask both ports' lists.
  *
  * The verdict is not part of the port's configuration, since the cluster
  * database can give or take both without a change of the host's database.
@@ -21,12 +22,13 @@
  *
  * Thread-safety: one thread. */
 
-#include "agent/config/ovn.h"
+#include <stdbool.h>
 
 struct port;
 
 struct separation {
-    enum ovn_role role;         /* From the port's configuration. */
+    bool has_rules;             /* As in struct port_config... */
+    bool has_iface_id;          /* ...and so is this. */
     char *reason;               /* Why the port must be down, or NULL. */
     char *warning;              /* What its separation lacks, or NULL. */
 };

@@ -92,6 +92,8 @@
     METRIC(CALLS, "port_calls_total", "Messages served on the socket.")     \
     METRIC(VIOLATIONS, "port_violations_total",                             \
            "Sessions closed for a protocol violation.")                     \
+    METRIC(RULE_DENIALS, "port_rule_denials_total",                         \
+           "Peers that the network's rules have come to deny.")             \
     METRIC(REFUSALS, "port_refusals_total",                                 \
            "Requests refused, by the resource asked for.")                  \
     METRIC(PATH_QPS, "port_connected_qps", "Queue pairs on the path.")      \
@@ -390,6 +392,7 @@ put_port(struct page *page, struct port *port)
     put(page, M_SHM, port->shm_bytes);
     put(page, M_CALLS, port->calls_group.n_served);
     put(page, M_VIOLATIONS, port->n_violations);
+    put(page, M_RULE_DENIALS, port->n_rule_denials);
     put_rate_limit(page, &port->limit);
     put_sessions(page, port);
     put_vm_processes(page, port);

@@ -101,6 +101,22 @@ format_destinations(const struct json *qp, struct ds *ds)
 }
 
 static void
+format_rules(const struct json *pairs, struct ds *ds)
+{
+    const struct json *pair;
+
+    FOR_EACH_ELEMENT (pair, pairs) {
+        const char *reason = get_string(pair, "reason");
+
+        ds_put_format(ds, "  rules with %s at %s: %s%s%s\n",
+                      get_string(pair, "peer_port"),
+                      get_string(pair, "peer_address"),
+                      get_string(pair, "verdict"), reason ? ", " : "",
+                      reason ? reason : "");
+    }
+}
+
+static void
 format_port(const struct json *port, struct ds *ds)
 {
     const struct json *gid;
@@ -134,6 +150,9 @@ format_port(const struct json *port, struct ds *ds)
     }
     if (get_string(port, "warning")) {
         ds_put_format(ds, "  warning: %s\n", get_string(port, "warning"));
+    }
+    if (get(port, "rules")) {
+        format_rules(get(port, "rules"), ds);
     }
 }
 

@@ -39,6 +39,7 @@
 #include "agent/report/gateway-report.h"
 #include "agent/report/roce-report.h"
 #include "agent/report/translations.h"
+#include "agent/rules/rules.h"
 #include "agent/ud/companion.h"
 #include "agent/ud/mcast.h"
 #include "agent/ud/resolve.h"
@@ -482,6 +483,7 @@ report_problems(struct json *array)
 struct json *
 report_show(const struct port *only)
 {
+    struct shash shown = SHASH_INITIALIZER(&shown);
     struct json *array = json_array_create_empty();
     size_t n;
     const struct port **sorted = registry_get_sorted(&n);
@@ -500,8 +502,11 @@ report_show(const struct port *only)
             json_object_put(json, "sessions",
                             sessions_of_port(sorted[i], true));
             json_array_add(array, json);
+            shash_add(&shown, sorted[i]->name, json);
         }
     }
+    rules_report(&shown);
+    shash_destroy(&shown);
     for (size_t i = 0; i < n && !only; i++) {
         blocked_lanes_report(array, sorted[i]);
     }

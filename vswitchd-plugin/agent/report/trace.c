@@ -25,6 +25,7 @@
 #include "common/escape.h"
 #include "openvswitch/dynamic-string.h"
 #include "openvswitch/json.h"
+#include "svec.h"
 #include "unixctl.h"
 #include "util.h"
 
@@ -414,22 +415,76 @@ format_json(const struct trace *t)
     return s;
 }
 
+/* A command that waits for the first verdict of the network's rules. */
+struct request {
+    struct ovs_list node;       /* In 'requests'. */
+    struct unixctl_conn *conn;
+    struct svec arguments;
+};
+
+static struct ovs_list requests = OVS_LIST_INITIALIZER(&requests);
+
+/* Replies to 'r' and frees it, unless it 'may_wait' and has to. */
+static void
+answer(struct request *r, bool may_wait)
+{
+    struct trace t = { .as_json = false };
+    char *error = parse_arguments((int) r->arguments.n,
+                                  (const char **) r->arguments.names, &t);
+
+    if (error) {
+        unixctl_command_reply_error(r->conn, error);
+        free(error);
+    } else {
+        decide(&t);
+        if (t.decision.is_asking && may_wait) {
+            return;
+        }
+
+        char *text = t.as_json ? format_json(&t) : format_text(&t);
+        appctl_reply(r->conn, text);
+        free(text);
+    }
+    ovs_list_remove(&r->node);
+    svec_destroy(&r->arguments);
+    free(r);
+}
+
 static void
 run_trace(struct unixctl_conn *conn, int argc, const char *argv[],
           void *aux OVS_UNUSED)
 {
-    struct trace t = { .as_json = false };
-    char *error = parse_arguments(argc, argv, &t);
+    struct request *r = xzalloc(sizeof *r);
 
-    if (error) {
-        unixctl_command_reply_error(conn, error);
-        free(error);
-        return;
+    r->conn = conn;
+    for (int i = 0; i < argc; i++) {
+        svec_add(&r->arguments, argv[i]);
     }
-    decide(&t);
-    char *text = t.as_json ? format_json(&t) : format_text(&t);
-    appctl_reply(conn, text);
-    free(text);
+    ovs_list_push_back(&requests, &r->node);
+    answer(r, true);
+}
+
+static void
+answer_all(bool may_wait)
+{
+    struct request *r;
+
+    LIST_FOR_EACH_SAFE (r, node, &requests) {
+        answer(r, may_wait);
+    }
+}
+
+/* Must follow rules_run() in each round. */
+void
+trace_run(void)
+{
+    answer_all(true);
+}
+
+void
+trace_destroy(void)
+{
+    answer_all(false);
 }
 
 void

@@ -13,5 +13,7 @@
  * Place: agent/report/commands.c registers it; asks agent/path/path.c. */
 
 void trace_init(void);
+void trace_run(void);
+void trace_destroy(void);
 
 #endif /* agent/report/trace.h */

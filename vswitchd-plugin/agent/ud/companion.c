@@ -32,6 +32,7 @@
 VLOG_DEFINE_THIS_MODULE(pvrdma_companion);
 
 #define HEAD_START_MS 100       /* For an answer from the bridge. */
+#define VERDICT_MS 20           /* Between two looks at a first verdict. */
 #define CHECK_MS 1000           /* Between two looks at the device. */
 #define MAX_QUESTIONS 128       /* Open at a time; more are dropped. */
 #define FRAMES_PER_MS 2         /* The budget's rate. */
@@ -63,11 +64,10 @@ static void
 add_question(struct responder *r, const struct solicit *solicit)
 {
     const struct port *port = registry_lookup(r->port);
-    uint8_t mac[6];
 
     /* Other addresses must not take the room of ports' addresses. */
     if (r->n_questions == MAX_QUESTIONS || !port
-        || !neighbour_lookup(port, solicit->target, mac)) {
+        || !neighbour_may_exist(port, solicit->target)) {
         return;
     }
     for (size_t i = 0; i < r->n_questions; i++) {
@@ -106,6 +106,10 @@ answer_questions(struct responder *r, const struct port *port)
         uint8_t frame[SOLICIT_MAX_ANSWER];
         uint8_t mac[6];
 
+        if (neighbour_is_asked_for(port, solicit->target)) {
+            r->questions[n].due = time_msec() + VERDICT_MS;
+            break;
+        }
         if (neighbour_lookup(port, solicit->target, mac)
             && send(r->source.fd, frame,
                     solicit_encode_answer(solicit, mac, frame), 0) < 0) {

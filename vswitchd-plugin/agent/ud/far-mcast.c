@@ -172,10 +172,11 @@ update_hosts(struct far_mcast *fm)
 
 /* May a port of this host have a channel for datagrams with 'end'?  That its
  * host is not reached at the moment does not matter.  A refusal is recorded
- * once for each 'attempt'; 'sends' tells whether 'port' is the sender's. */
+ * once for each 'attempt'; 'sends' tells whether 'port' is the sender's.
+ * Stores whether a new channel has to wait for a verdict in '*is_heldp'. */
 static bool
 may_reach(const struct port *port, const struct far_end *end, bool sends,
-          uint32_t attempt)
+          uint32_t attempt, bool *is_heldp)
 {
     struct path_decision d;
 
@@ -190,6 +191,7 @@ may_reach(const struct port *port, const struct far_end *end, bool sends,
             .attempt = attempt,
         }, d.reason);
     }
+    *is_heldp = d.verdict > PATH_VERDICT_DOUBT;
     return (d.path == PORT_PATH_TCP || d.answer == PORT_ANSWER_WAITING)
            && path_is_at(d.dst, end->host, end->port);
 }
@@ -200,8 +202,13 @@ static const struct channel *
 channel_to(struct session *s, const struct far_end *m, bool *complete)
 {
     struct channel *c;
+    bool is_held;
 
-    if (!may_reach(s->port, m, true, s->id)) {
+    if (!may_reach(s->port, m, true, s->id, &is_held)) {
+        return NULL;
+    }
+    if (is_held && !far_channel_find(s, m->host, m->session, PORT_PATH_TCP)) {
+        *complete = false;
         return NULL;
     }
     char *problem = far_channel_get(s, s->port->id.gids[0], m, PORT_PATH_TCP,
@@ -337,9 +344,10 @@ update_far_sender(struct far_sender *fs, bool asked)
 
     for (size_t i = 0; i < n && n_reached < PORT_MAX_MEMBERS; i++) {
         const struct port *port = members[i]->port;
+        bool is_held;
 
         if (port->id.n_gids
-            && may_reach(port, &fs->end, false, members[i]->id)) {
+            && may_reach(port, &fs->end, false, members[i]->id, &is_held)) {
             members[n_reached++] = members[i];
         }
     }

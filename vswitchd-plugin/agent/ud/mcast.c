@@ -136,6 +136,7 @@ struct way {
     const struct port *port;    /* NULL: free. */
     enum port_path path;
     bool full;                  /* The ports get no further channels. */
+    bool is_asking;             /* Their verdict is due in a moment. */
 };
 
 #define N_WAYS 8
@@ -165,8 +166,11 @@ find_way(const struct session *s, const struct port *port,
             }, d.reason);
         }
         /* While new connections are held, only existing channels serve. */
-        ways[i] = (struct way) { .port = port, .full = d.held_path != 0,
-                                 .path = d.held_path ? d.held_path : d.path };
+        ways[i] = (struct way) {
+            .port = port, .full = d.held_path != 0,
+            .path = d.held_path ? d.held_path : d.path,
+            .is_asking = d.verdict == PATH_VERDICT_ASKING,
+        };
     }
     return &ways[i];
 }
@@ -174,9 +178,8 @@ find_way(const struct session *s, const struct port *port,
 /* Returns the channel from the sender 's' to the member 'm', or NULL if they
  * have no path. */
 static struct channel *
-channel_to(struct session *s, struct session *m, struct way ways[N_WAYS])
+channel_to(struct session *s, struct session *m, struct way *way)
 {
-    struct way *way = find_way(s, m->port, ways);
     const char *reason;
 
     if (m->dead
@@ -222,6 +225,7 @@ update_sender(struct mcast_role *r, bool asked)
     uint32_t *channels = xcalloc(PORT_MAX_MEMBERS, sizeof *channels);
     struct way ways[N_WAYS] = { { .port = NULL } };
     struct mcast_role *member;
+    bool is_asking = false;
     size_t n = 0;
 
     LIST_FOR_EACH (member, group_node, &r->group->roles) {
@@ -233,8 +237,10 @@ update_sender(struct mcast_role *r, bool asked)
                          r->session->port->name, PORT_MAX_MEMBERS);
             break;
         }
-        const struct channel *c = channel_to(r->session, member->session,
-                                             ways);
+        struct way *way = find_way(r->session, member->session->port, ways);
+        const struct channel *c = channel_to(r->session, member->session, way);
+
+        is_asking = is_asking || way->is_asking;
         if (c) {
             channels[n++] = c->id;
         } else if (session_is_behind(member->session)) {
@@ -248,7 +254,7 @@ update_sender(struct mcast_role *r, bool asked)
     free(r->channels);
     r->channels = channels;
     r->n_channels = n;
-    if (r->owed ? far_mcast_is_settled(r->far) : !same) {
+    if (r->owed ? !is_asking && far_mcast_is_settled(r->far) : !same) {
         r->owed = false;
         send_members(r);
     }

@@ -22,10 +22,39 @@ make_up_mac(const uint8_t gid[16], uint8_t mac[6])
     memcpy(&mac[2], &gid[12], 4);
 }
 
-/* Returns true, and stores the MAC, if 'gid' belongs to a port other than
- * 'port' that is up, on the same switch and VLAN, and an allowed peer.  The
- * answer does not depend on whether a path leads there at the moment.  An
- * array behind the port's gateway counts too. */
+/* Is the destination of 'd' a port other than 'port' that is up, on the same
+ * switch and VLAN, and an allowed peer?  That does not depend on whether a
+ * path leads there at the moment. */
+static bool
+is_peer(const struct port *port, const struct path_decision *d)
+{
+    return d->dst && d->dst->up && d->dst != &port->path
+           && (!d->held_path || d->verdict == PATH_VERDICT_ASKING);
+}
+
+/* Could neighbour_lookup() find 'gid'?  This starts no trace, which most
+ * questions on a companion do not need: the bridge answers them. */
+bool
+neighbour_may_exist(const struct port *port, const uint8_t gid[16])
+{
+    struct path_decision d;
+
+    path_decide_unjudged(registry_get_view(), &port->path, gid, &d);
+    return d.by_gateway || is_peer(port, &d);
+}
+
+/* Is a first verdict of the network's rules on 'gid' due in a moment? */
+bool
+neighbour_is_asked_for(const struct port *port, const uint8_t gid[16])
+{
+    struct path_decision d;
+
+    path_decide(registry_get_view(), &port->path, gid, PORT_QP_RC, &d);
+    return d.verdict == PATH_VERDICT_ASKING;
+}
+
+/* Returns true, and stores the MAC, if 'gid' belongs to a peer of 'port', or
+ * to an array behind its gateway. */
 bool
 neighbour_lookup(const struct port *port, const uint8_t gid[16],
                  uint8_t mac[6])
@@ -37,7 +66,7 @@ neighbour_lookup(const struct port *port, const uint8_t gid[16],
         make_up_mac(gid, mac);
         return true;
     }
-    if (!d.dst || !d.dst->up || d.held_path || d.dst == &port->path) {
+    if (!is_peer(port, &d)) {
         return false;
     }
     if (d.dst->host->local) {

@@ -23,6 +23,8 @@ struct port;
 struct port_msg_hdr;
 struct session;
 
+bool neighbour_may_exist(const struct port *, const uint8_t gid[16]);
+bool neighbour_is_asked_for(const struct port *, const uint8_t gid[16]);
 bool neighbour_lookup(const struct port *, const uint8_t gid[16],
                       uint8_t mac[6]);
 void neighbour_handle(struct session *, const struct port_msg_hdr *,

@@ -88,7 +88,7 @@ forget_oldest(struct session *s)
     struct resolve *oldest = CONTAINER_OF(ovs_list_front(ages),
                                           struct resolve, age_node);
 
-    if (!ovs_list_is_empty(&oldest->wait_node)) {
+    if (!ovs_list_is_empty(&oldest->wait_node) || oldest->awaits_verdict) {
         /* Its QP holds what it has to send until then. */
         resolve_answer(s, oldest, NULL, "too many destinations");
     }
@@ -127,6 +127,7 @@ keep(struct session *s, const struct port_msg_resolve *msg, uint32_t channel,
     r->channel = channel;
     r->port = port;
     r->error = r->device_gid_index = 0;
+    r->awaits_verdict = false;
     return r;
 }
 
@@ -292,6 +293,20 @@ roce_resolve(struct resolve *r)
     }
 }
 
+static void
+decide(const struct session *s, uint32_t gid_index, const uint8_t peer_gid[16],
+       const char *no_hca, struct path_decision *d)
+{
+    const struct path_obstacles qp = { .no_hca = no_hca,
+                                       .no_transport = no_hca };
+    const struct port *port = s->port;
+
+    path_decide_pair(registry_get_view(), &port->path,
+                     gid_index < port->id.n_gids ? port->id.gids[gid_index]
+                                                 : NULL,
+                     peer_gid, PORT_QP_UD, &qp, d);
+}
+
 /* Finds out where what 'msg' names is, and tells 's'. */
 static void
 resolve(struct session *s, const struct port_msg_resolve *msg)
@@ -301,8 +316,7 @@ resolve(struct session *s, const struct port_msg_resolve *msg)
     struct channel *c = NULL;
     struct path_decision d;
 
-    path_decide_qp(registry_get_view(), &s->port->path, msg->peer_gid,
-                   PORT_QP_UD, session_why_no_hca(s), &d);
+    decide(s, msg->gid_index, msg->peer_gid, session_why_no_hca(s), &d);
     if (msg->gid_index >= s->port->id.n_gids) {
         reason = "this port has no such GID";
     } else if (d.path == PORT_PATH_ROCE) {
@@ -310,6 +324,9 @@ resolve(struct session *s, const struct port_msg_resolve *msg)
         return;
     } else if (d.native) {
         native_resolve(keep(s, msg, 0, NULL), &d);
+        return;
+    } else if (d.verdict == PATH_VERDICT_ASKING) {
+        keep(s, msg, 0, NULL)->awaits_verdict = true;
         return;
     } else if (d.path == PORT_PATH_NONE) {
         reason = d.guest_reason;
@@ -334,8 +351,7 @@ check_claim(const struct session *s, const struct port_msg_resolve *msg,
 {
     const struct channel *c = channel_lookup(msg->channel);
 
-    path_decide(registry_get_view(), &s->port->path, msg->peer_gid,
-                PORT_QP_UD, d);
+    decide(s, msg->gid_index, msg->peer_gid, NULL, d);
     path_decision_keep(d);
     if (c && c->native && channel_has_session(c, s) && cluster_is_awaited()) {
         return true;            /* The database has the peer's admission. */
@@ -462,7 +478,7 @@ is_true(const struct port *port, const struct resolve *r,
         || (c->native && cluster_is_awaited())) {
         return true;
     }
-    path_decide(registry_get_view(), &port->path, r->peer_gid, PORT_QP_UD, d);
+    decide(r->session, r->gid_index, r->peer_gid, NULL, d);
     path_decision_keep(d);
     *reason = d->path == PORT_PATH_NONE ? d->guest_reason
               : "the way to this GID changed";
@@ -478,6 +494,16 @@ is_true(const struct port *port, const struct resolve *r,
     return channel_suits(c, d->path)
            && (r->far.host ? path_is_at(d->dst, r->far.host, r->far.port)
                : r->port && d->dst == &r->port->path);
+}
+
+static void
+resolve_again(struct resolve *r)
+{
+    struct port_msg_resolve msg = { .qpn = r->qpn, .peer_qpn = r->peer_qpn,
+                                    .gid_index = r->gid_index };
+
+    memcpy(msg.peer_gid, r->peer_gid, sizeof msg.peer_gid);
+    resolve(r->session, &msg);
 }
 
 /* Takes back what is not true any more. */
@@ -501,6 +527,8 @@ resolve_recheck(void)
                 if (c && !is_true(port, r, c, &d, &reason)) {
                     resolve_answer(s, r, NULL, reason);
                     resolve_destroy(s, r);
+                } else if (r->awaits_verdict && !s->dead) {
+                    resolve_again(r);
                 }
             }
         }

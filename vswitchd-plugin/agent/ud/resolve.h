@@ -55,6 +55,7 @@ struct resolve {
     char *reason;               /* Why there was no way; NULL: there is one,
                                  * or nobody knows yet. */
     long long int since;        /* time_msec(): so long it has been so. */
+    bool awaits_verdict;        /* Its answer waits for the network's rules. */
     uint8_t device_gid_index;   /* With a native endpoint. */
     const struct port *port;    /* That it leads to, on this host; only to be
                                  * compared. */
