@@ -11,13 +11,22 @@ from machines.kubernetes.workloads import (
 from runner import case, want
 
 
-def deny(pod):
-    """Adds a NetworkPolicy that selects only 'pod'."""
-    pod.object['metadata']['labels'] = {'role': 'denied'}
+def admit(pod, *items):
+    """Adds a NetworkPolicy that selects only 'pod', and admits RoCEv2 from
+    'items', or without any nothing."""
+    pod.object['metadata']['labels'] = {'role': 'guarded'}
     create({'apiVersion': 'networking.k8s.io/v1', 'kind': 'NetworkPolicy',
-            'metadata': {'name': 'deny', 'namespace': pod.namespace},
-            'spec': {'podSelector': {'matchLabels': {'role': 'denied'}},
-                     'policyTypes': ['Ingress', 'Egress']}})
+            'metadata': {'name': 'guard', 'namespace': pod.namespace},
+            'spec': {'podSelector': {'matchLabels': {'role': 'guarded'}},
+                     'ingress': [{'from': list(items), 'ports': [
+                         {'protocol': 'UDP', 'port': 4791}]}] * bool(items)}})
+
+
+def verdict(pod, target):
+    with contextlib.suppress(Failure):
+        return ask_agent(pod.node, 'pvrdma/trace',
+                         ports()[pod.namespace, pod.name], target)
+    return ''
 
 
 def vsctl(node, words):
@@ -32,13 +41,16 @@ def test_reach(bed):
     far = Pod(namespace, 'far', 'node2')
     for pod in first, second:
         pod.object['spec']['hostNetwork'] = True
-    deny(far)
+    admit(far, {'podSelector': {'matchLabels': {'role': 'client'}}})
     start(first, second, far)
+    wait_for('the policy', lambda: 'NetworkPolicy guard of namespace'
+             in verdict(first, far.address))
+    refusal(second, far)
+    kubectl('label', *second.words, 'role=client')
+    wait_for('the label',
+             lambda: 'verdict: tcp' in verdict(first, far.address))
     rping(second, far)
     rping(far, first)
-    wait_described(far, 'deny does not restrict RDMA, which still passes to '
-                   f'and from namespace/{namespace}')
-    want('NetworkPolicy' not in kubectl('describe', *first.words), 'an event')
 
     service = get(SYSTEM, 'service/database')['spec']['clusterIP']
     text = fails(far, f'rping -c -C 1 -a {service}')
@@ -88,20 +100,13 @@ def test_rules(bed):
             runtime_socket='unix:///var/run/containerd/containerd.sock'):
         a, b = Pod(granted, 'a', 'node1'), Pod(granted, 'b', 'node2')
         denied = Pod(granted, 'denied', 'node2')
-        deny(denied)
+        admit(denied)
         start(a, b, denied)
         rping(a, b)
         want('172.30.0.2' in ask_database('host-list'), 'another network')
         refusal(a, denied)
         wait_described(denied, 'PortIsolated')
-        kubectl('delete', '--namespace', granted, 'networkpolicy/deny')
-
-        def verdict(pod, target):
-            with contextlib.suppress(Failure):
-                return ask_agent(pod.node, 'pvrdma/trace',
-                                 ports()[pod.namespace, pod.name], target)
-            return ''
-
+        kubectl('delete', '--namespace', granted, 'networkpolicy/guard')
         wait_for('the end of the isolation',
                  lambda: 'verdict: tcp' in verdict(a, denied.address))
         vsctl('node1', 'add-port pods vm1 tag=20 -- set Interface vm1 '

@@ -44,7 +44,7 @@ class Node:
         return ports.Ports(agent.Agent(self.rundir, 'dvs0'), self,
                            tenants.default_limits(), namespaces.copy,
                            pods.copy, self.slots, self.rundir,
-                           peers.Rules(isolates=True), self.policies.copy,
+                           peers.Rules(), self.policies.copy,
                            **self.settings)
 
     def sandboxes(self):
@@ -208,8 +208,11 @@ def test_peers():
     a.kill()
     b.kill()
 
-    one.policies['p'] = {'namespace': 'blue', 'name': 'p', 'selector': {}}
+    one.policies['p'] = {'namespace': 'blue', 'name': 'p', 'selector': {},
+                         'rules': {'Ingress': []}}
     await_verdict('no path')
+    assert 'NetworkPolicy p of namespace blue' in appctl('pvrdma/trace', port,
+                                                         'h2p1')
     await_verdict('memcpy', port)
     one.policies.clear()
     await_verdict('tcp')

@@ -17,8 +17,7 @@ sys.path.append(os.environ['PVRDMA_TESTDIR'] + '/../utilities/kubernetes')
 import archives  # noqa: E402
 from commands import on, run_tests  # noqa: E402
 from pvrdma_kubernetes import (  # noqa: E402
-    Problem, ensure_database, files, keys, networks, peers, policies, settings,
-    tenants)
+    Problem, ensure_database, files, keys, networks, peers, settings, tenants)
 
 DEFAULTS = tenants.default_limits()
 GIGA = 10 ** 9
@@ -104,16 +103,16 @@ def test_groups():
         ('a', 'g'), ('b', 'g'), ('c', 'a'), ('d', ''), ('e', ''))}
     namespaces |= {'f': marked(group='g'), 'g': {}, 'h': {}}
     decide = peers.Rules().decide
-    assert decide('b', namespaces, []) == ('namespace/a,namespace/b', [])
+    assert decide('b', namespaces) == (['namespace/a', 'namespace/b'], [])
     for name in 'cdefgx':
-        assert decide(name, namespaces, []) == (f'namespace/{name}', [])
+        assert decide(name, namespaces) == ([f'namespace/{name}'], [])
 
 
 def test_peers():
     def decide(text, grants=None, name='team-a'):
         rules = peers.Rules(settings.parse({'grants': grants or ''}).grants)
-        listed, notices = rules.decide(name, {name: marked(peers=text)}, [])
-        return listed.split(',')[1:], [one.message for one in notices]
+        listed, notices = rules.decide(name, {name: marked(peers=text)})
+        return listed[1:], [one.message for one in notices]
 
     assert decide('vm1, port/vm2\ngroup/disks 10.1.2.3/24 fd00::1') == (
         ['port/vm1', 'port/vm2', 'group/disks', '10.1.2.0/24', 'fd00::1/128'],
@@ -134,26 +133,10 @@ def test_peers():
 
     namespaces = dict.fromkeys('abc', marked('labels', group='g'))
     rules = peers.Rules(peers.parse_grants('a b: group=g'))
-    assert rules.decide('a', namespaces, []) == ('namespace/a,namespace/b', [])
-    listed, (notice,) = rules.decide('c', namespaces, [])
-    assert listed == 'namespace/c' and notice.is_mistake
-
-
-def test_policies():
-    def selects(selector, namespace='n'):
-        policy = policies.keep({'metadata': {'namespace': 'n', 'name': 'p'},
-                                'spec': {'podSelector': selector}})
-        return policies.selecting([policy], namespace, {'app': 'db'}) == ['p']
-
-    assert selects({}) and not selects({}, 'other')
-    assert selects({'matchLabels': {'app': 'db'}})
-    assert not selects({'matchLabels': {'app': 'db', 'tier': 'a'}})
-    for key, operator, expected in (
-            ('app', 'In', True), ('app', 'NotIn', False), ('x', 'In', False),
-            ('x', 'NotIn', True), ('app', 'Exists', True),
-            ('x', 'Exists', False), ('app', 'DoesNotExist', False)):
-        assert expected == selects({'matchExpressions': [
-            {'key': key, 'operator': operator, 'values': ['db']}]})
+    assert rules.decide('a', namespaces) == (
+        ['namespace/a', 'namespace/b'], [])
+    listed, (notice,) = rules.decide('c', namespaces)
+    assert listed == ['namespace/c'] and notice.is_mistake
 
 
 def test_networks():
@@ -181,6 +164,8 @@ def test_released_settings():
 
 
 def test_settings():
+    assert settings.parse({}).enforces
+    assert not settings.parse({'network-policy': 'warn'}).enforces
     assert settings.parse({'database': ' ', 'max-rate': ''}) == (
         settings.parse({}))
     assert settings.parse({
@@ -205,7 +190,7 @@ def test_settings():
                       ('runtime-socket', '/run/../opt/a.sock'),
                       ('grants', 'port/vm1'), ('grants', 'a: namespace/b'),
                       ('uplink', 'a b'), ('uplink-namespaces', 'ml: yes'),
-                      ('network-policy', 'enforce')):
+                      ('network-policy', 'deny')):
         with refused(key):
             settings.parse({key: text})
     names = {settings.host_name('n' * length) for length in (64, 65, 253)}

@@ -13,7 +13,7 @@
     plugin      the node's plugin, which joins the modules below
     tenants     which limits a pod gets
     peers       whom a pod reaches
-    policies    which NetworkPolicies select a pod
+    policies    what a pod's NetworkPolicies admit
     networks    the addresses of nodes and pods
     ports       the life cycle of the pods' ports
     files       the library and the seccomp profile on the node

@@ -14,6 +14,7 @@ MARK = 'kubernetes-port'
 VERSION = '1'
 
 UPLINK = 'pods-uplink'
+POLICIES = 'pvrdma-network-policy'      # In other_config.
 
 # The kubelet gives the plugin 30 s for a container.
 WAIT_S = 15.0
@@ -29,6 +30,7 @@ class Port(NamedTuple):
     peers: str
     limits: Limits
     has_adapter: bool = False
+    policies: str = ''          # The NetworkPolicies that narrow 'peers'.
 
 
 def assign(column: str, values: Mapping[str, object]) -> list[str]:
@@ -43,7 +45,9 @@ def columns_of(port: Port) -> list[str]:
                if value or key != FAIL_FAST}
     return (assign('options', options)
             + ['options:hca=trusted'] * port.has_adapter
-            + assign('other_config', {'pvrdma-allowed-peers': port.peers}))
+            + assign('other_config', {'pvrdma-allowed-peers': port.peers})
+            + assign('other_config', {POLICIES: port.policies})
+            * bool(port.policies))
 
 
 class Agent:
@@ -82,7 +86,8 @@ class Agent:
                            {FAIL_FAST: 0}
                            | {key: int(text) for key, text in options
                               if key in default_limits() and text.isdecimal()},
-                           dict(options).get('hca') == 'trusted')
+                           dict(options).get('hca') == 'trusted',
+                           dict(config).get(POLICIES, ''))
                 for name, (_, options), (_, config) in rows}
 
     def add(self, name: str, pod: str, addresses: list[str],
@@ -99,7 +104,9 @@ class Agent:
     def change(self, name: str, port: Port) -> None:
         self.vsctl(
             '--if-exists', 'remove', 'Interface', name, 'options', FAIL_FAST,
-            'hca', '--', '--if-exists', 'set', 'Interface', name,
+            'hca', '--', '--if-exists', 'remove', 'Interface', name,
+            'other_config', POLICIES,
+            '--', '--if-exists', 'set', 'Interface', name,
             *columns_of(port))
 
     def set_uplink(self, options: Optional[dict[str, str]]) -> None:

@@ -4,7 +4,7 @@
 import ipaddress
 import re
 from pathlib import Path
-from typing import Iterable, NamedTuple, Optional, Union
+from typing import Any, Iterable, NamedTuple, Optional, Union
 
 from . import Problem
 
@@ -47,6 +47,30 @@ def covers(outer: str, inner: str) -> bool:
 def within(addresses: Iterable[str], subnets: list[str]) -> list[str]:
     return [address for address in addresses
             if any(covers(subnet, address) for subnet in subnets)]
+
+
+def intersect(some: Iterable[Subnet], others: list[Subnet]) -> list[Subnet]:
+    """Of two subnets that overlap, one lies in the other."""
+    return collapse(a if a.prefixlen > b.prefixlen else b
+                    for a in some for b in others
+                    if a.version == b.version and a.overlaps(b))
+
+
+def subtract(whole: Subnet, holes: list[Subnet]) -> list[Subnet]:
+    parts: list[Any] = [whole]
+    for hole in holes:
+        parts = [rest for part in parts for rest in (
+            [part] if part.version != hole.version or not part.overlaps(hole)
+            else [] if part.subnet_of(hole) else part.address_exclude(hole))]
+    return parts
+
+
+def collapse(subnets: Iterable[Subnet]) -> list[Subnet]:
+    """Returns the fewest subnets with the same addresses, in order."""
+    every: list[Any] = list(subnets)
+    return [subnet for version in (4, 6) for subnet
+            in ipaddress.collapse_addresses(one for one in every
+                                            if one.version == version)]
 
 
 def read_addresses(process: Path = Path('/proc/self')) -> list[str]:

@@ -7,13 +7,14 @@ subnets in a checked form reach the switch."""
 import dataclasses
 import fnmatch
 import re
-from typing import Mapping, Optional
+from typing import Callable, Iterable, Mapping, Optional
 
 from . import Json, Notice, Problem, networks
+from .policies import Selected
 from .tenants import GROUP, PEERS
 
-NOBODY = 'nobody'
-NO_NAMES = 'all', 'any', 'everybody', 'none', NOBODY
+MAX_PEERS = 2000                # Items of a list that policies have narrowed.
+NO_NAMES = 'all', 'any', 'everybody', 'none', 'nobody'
 NAMED = re.compile(r'(?:(port|group)/)?(\w[\w.-]{0,62})', re.ASCII)
 
 # Patterns for namespaces, and what those may name.
@@ -60,7 +61,7 @@ class Rules:
     """The administrator's settings."""
 
     grants: Optional[list[Grant]] = None        # None allows everything.
-    isolates: bool = False      # A pod under a NetworkPolicy gets no peers.
+    enforces: bool = True       # NetworkPolicies restrict RDMA.
 
     def allows(self, namespace: str, item: str) -> bool:
         return self.grants is None or any(
@@ -88,10 +89,10 @@ class Rules:
                       if group_of(metadata) == group
                       and self.allows(other, f'group={group}'))
 
-    def decide(self, name: str, namespaces: Mapping[str, Json],
-               policies: list[str]) -> tuple[str, list[Notice]]:
-        """Returns the list of peers for a pod of the namespace 'name', which
-        the NetworkPolicies 'policies' select.  A mistake admits no peer."""
+    def decide(self, name: str, namespaces: Mapping[str, Json]
+               ) -> tuple[list[str], list[Notice]]:
+        """Returns the peers of a pod of the namespace 'name'.  A mistake
+        admits no peer."""
         members, further, problems = [name], [], []
         try:
             members = self.members(name, namespaces)
@@ -106,22 +107,39 @@ class Rules:
                     further.append(peer)
                 except Problem as problem:
                     problems.append(problem)
-        peers = ','.join([f'namespace/{one}' for one in members] + further)
-        notices = [Notice('PeerNotApplied', f"the pod's namespace: {problem}",
-                          is_mistake=True) for problem in problems[:1]]
-        if policies:
-            notices.append(self.explain_policy(policies[0], peers))
-        return NOBODY if policies and self.isolates else peers, notices
+        return [f'namespace/{one}' for one in members] + further, [
+            Notice('PeerNotApplied', f"the pod's namespace: {problem}",
+                   is_mistake=True) for problem in problems[:1]]
 
-    def explain_policy(self, policy: str, peers: str) -> Notice:
-        if self.isolates:
-            return Notice(
-                'PortIsolated', f'NetworkPolicy {policy} selects this pod, so '
-                'its RDMA port has no peers; exempt the pod from the policy, '
-                'or have the administrator change the setting '
-                '"network-policy"')
-        return Notice(
-            'NetworkPolicyNotEnforced', f'NetworkPolicy {policy} does not '
-            f'restrict RDMA, which still passes to and from {peers[:500]}; '
-            'with the setting "network-policy: isolate" such a pod has no '
-            'peers')
+    def obey(self, peers: list[str], pod: Selected,
+             pods: Callable[[], Iterable[Json]]
+             ) -> tuple[list[str], list[Notice]]:
+        """Returns those of 'peers' that the policies of 'pod' leave."""
+        names = 'NetworkPolicy ' + name_policies(pod)
+        if not self.enforces:
+            return peers, [Notice(
+                'NetworkPolicyNotEnforced', f'{names} does not restrict RDMA, '
+                f'which still passes to and from {",".join(peers)[:500]}; '
+                'the administrator has set "network-policy: warn"'
+            )] * (pod.narrow(peers, []) != peers)
+        if pod.admits_none():
+            return [], [Notice(
+                'PortIsolated', f'{names} leaves this pod no RDMA peer; allow '
+                'UDP port 4791 in its ingress and its egress rules')]
+        left = pod.narrow(peers, pods())
+        notices = [Notice(
+            'PeerNotAdmitted', f'{names} cannot admit {one} by name; give its '
+            f'address in {PEERS}, and in an ipBlock')
+            for one in peers
+            if one.startswith(('port/', 'group/')) and one not in left][:1]
+        if len(left) > MAX_PEERS:
+            notices.append(Notice(
+                'TooManyPeers', f'{names} admits more than {MAX_PEERS} '
+                'addresses, and RDMA reaches only the lowest; admit whole '
+                'namespaces, or fewer pods'))
+        return left[:MAX_PEERS], notices
+
+
+def name_policies(pod: Selected) -> str:
+    return ','.join(one['name'] for one in pod.policies[:3]) \
+        + ',...' * (len(pod.policies) > 3)

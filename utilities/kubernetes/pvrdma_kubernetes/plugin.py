@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # Copyright (c) 2026 The ovs-pvrdma authors.
 """The node's plugin: its start, and the loop that keeps the ports right."""
+import functools
 import os
 import signal
 import threading
@@ -37,7 +38,8 @@ def find_preloading(pod: Json) -> dict[str, str]:
 def keep_of_pod(pod: Json) -> Json:
     ending = ('deletionTimestamp' in pod['metadata']
               or pod['status'].get('phase') in ('Succeeded', 'Failed'))
-    return tenants.of_pod(pod['metadata']) | {
+    return tenants.with_labels(pod['metadata']) | {
+        'port_names': policies.keep_of_pod(pod)['port_names'],
         'ending': ending, 'preloading': find_preloading(pod)}
 
 
@@ -111,19 +113,27 @@ def make_ports(settings: Settings, cri: runtime.Cri,
                changed: threading.Event) -> Ports:
     rundir = 'run/openvswitch' if settings.packaged else 'run/ovs-pvrdma'
     namespaces = api.Mirror(api.core.list_namespace, 'name',
-                            lambda one: tenants.relevant(one['metadata']),
+                            lambda one: tenants.with_labels(one['metadata']),
                             changed)
     pods = api.Mirror(
         api.core.list_pod_for_all_namespaces, 'uid', keep_of_pod, changed,
         field_selector=f'spec.nodeName={os.environ["NODE_NAME"]}')
     network_policies = api.Mirror(
         api.networking.list_network_policy_for_all_namespaces, 'uid',
-        policies.keep, changed, waits=settings.isolates)
+        policies.keep, changed, waits=settings.enforces)
+
+    # Only a node with a pod under a policy pays for watching all pods.
+    @functools.cache
+    def watch_all_pods() -> api.Mirror:
+        return api.Mirror(api.core.list_pod_for_all_namespaces, 'uid',
+                          policies.keep_of_pod, changed, waits=False)
+
     return Ports(Agent(HOST / rundir, settings.switch, settings.vlan), cri,
                  settings.limits, namespaces.get, pods.get, files.SLOTS,
                  Path('/', rundir),
-                 peers.Rules(settings.grants, settings.isolates),
-                 network_policies.get, settings.pod_networks,
+                 peers.Rules(settings.grants, settings.enforces),
+                 network_policies.get, lambda: watch_all_pods().get(),
+                 settings.pod_networks,
                  settings.uplink, settings.uplink_namespaces,
                  files.CDI_SPECS if files.CDI_SPECS.is_dir()
                  and cri.name() == 'cri-o' else None)

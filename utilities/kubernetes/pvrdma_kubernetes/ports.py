@@ -54,6 +54,7 @@ class Ports:
     host_rundir: Path           # The agent's, as the runtime sees it.
     rules: peers.Rules = peers.Rules()
     network_policies: Objects = dict
+    all_pods: Objects = dict    # See policies.keep_of_pod().
     pod_networks: Optional[list[str]] = None    # See networks.choose().
     uplink: Options = None
     uplink_namespaces: Sequence[str] = ()
@@ -108,16 +109,34 @@ class Ports:
         self.narrowed &= running
         return sandboxes, ports
 
+    def decide_peers(self, sandbox: Sandbox, pod: Json, earlier: Optional[Port]
+                     ) -> tuple[str, str, list[Notice]]:
+        """Returns the port's list of peers, and the policies behind it."""
+        namespaces = self.namespaces()
+        wide, notices = self.rules.decide(sandbox.namespace, namespaces)
+        selected = policies.Selected(
+            policies.selecting(self.network_policies().values(),
+                               sandbox.namespace, pod.get('all_labels', {})),
+            pod.get('port_names', []), namespaces)
+        if not selected.policies:
+            return ','.join(wide), '', notices
+        if (earlier and self.rules.enforces and not selected.admits_none()
+                and not self.all_pods()):
+            return earlier.peers, earlier.policies, notices     # Not read yet.
+        left, more = self.rules.obey(wide, selected,
+                                     lambda: self.all_pods().values())
+        if left == wide:
+            return ','.join(wide), '', notices + more
+
+        # No policy keeps a pod from itself.
+        return (','.join([f'port/{self.port_of(sandbox)}', *left]),
+                peers.name_policies(selected), notices + more)
+
     def decide(self, sandbox: Sandbox,
                earlier: Optional[Port]) -> tuple[Port, list[Notice]]:
         namespaces = self.namespaces()
         pod = self.pods().get(sandbox.uid, sandbox.metadata)
-        allowed, notices = self.rules.decide(
-            sandbox.namespace, namespaces, policies.selecting(
-                self.network_policies().values(), sandbox.namespace,
-                pod.get('all_labels', {})))
-        if allowed == peers.NOBODY:     # The pod still reaches itself.
-            allowed = f'port/{self.port_of(sandbox)}'
+        allowed, causes, notices = self.decide_peers(sandbox, pod, earlier)
         if sandbox.namespace in namespaces:
             limits, mistakes = tenants.decide_limits(
                 self.defaults, namespaces[sandbox.namespace], pod,
@@ -127,7 +146,7 @@ class Ports:
             mistakes = ["the node has not heard of the pod's namespace; check "
                         'that it reaches the API server']
         has_adapter = self.adapter.is_granted(sandbox.namespace)
-        return Port(allowed, limits, has_adapter), notices + [
+        return Port(allowed, limits, has_adapter, causes), notices + [
             Notice('LimitNotApplied', mistake, is_mistake=True)
             for mistake in mistakes[:1]]
 

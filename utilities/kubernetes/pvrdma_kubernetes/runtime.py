@@ -39,8 +39,8 @@ class Cri:
     def sandboxes(self) -> list[Sandbox]:
         reply = self.call('ListPodSandbox', messages.Empty())
         return [Sandbox(one.id, one.pod.uid, one.pod.namespace, one.pod.name,
-                        tenants.of_pod({'labels': one.labels,
-                                        'annotations': one.annotations}))
+                        tenants.with_labels({'labels': one.labels,
+                                             'annotations': one.annotations}))
                 for one in sorted(reply.items, key=lambda s: int(s.created_at))
                 if one.state == reply.READY]
 

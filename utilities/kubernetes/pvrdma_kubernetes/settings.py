@@ -24,7 +24,7 @@ DEFAULTS = {
     'database': '', 'switch': 'pods', 'vlan': '0', 'metrics-port': '0',
     'direct-streams': 'auto', 'network': '', 'pod-networks': '',
     'runtime-socket': '', 'preload': 'file', 'grants': '',
-    'network-policy': 'warn', 'uplink': '', 'uplink-namespaces': '',
+    'network-policy': 'enforce', 'uplink': '', 'uplink-namespaces': '',
 }
 
 
@@ -41,7 +41,7 @@ class Settings:
     runtime_socket: str         # Empty for the usual ones.
     by_environment: bool        # Pods get LD_PRELOAD in place of a file.
     grants: Optional[list[peers.Grant]]         # As in peers.Rules...
-    isolates: bool                              # ...and so is this.
+    enforces: bool                              # ...and so is this.
     uplink: adapter.Options
     uplink_namespaces: list[str]        # Patterns.
 
@@ -138,7 +138,7 @@ def parse(values: dict[str, str]) -> Settings:
         by_environment=choice('preload', 'file', 'environment env') != 'file',
         grants=(peers.parse_grants(given['grants']) if given['grants']
                 else None),
-        isolates=choice('network-policy', 'warn', 'isolate') == 'isolate',
+        enforces=choice('network-policy', 'enforce isolate', 'warn') != 'warn',
         uplink=adapter.parse_uplink(given['uplink']),
         uplink_namespaces=adapter.parse_namespaces(given['uplink-namespaces']))
 

@@ -63,8 +63,8 @@ def relevant(metadata: Json) -> Json:
             for kind in ('labels', 'annotations')}
 
 
-def of_pod(metadata: Json) -> Json:
-    """The same for a pod, with all its labels for NetworkPolicies."""
+def with_labels(metadata: Json) -> Json:
+    """The same with all labels, for NetworkPolicies."""
     return relevant(metadata) | {
         'all_labels': dict(metadata.get('labels') or {})}
 
