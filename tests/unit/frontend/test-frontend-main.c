@@ -54,10 +54,13 @@ test_lane_is_held(struct ibv_qp *qp)
 {
     const struct lane *lane = atomic_load(&fe_qp(qp)->core->lane);
 
-    for (int i = 0; i < 5000 && atomic_load(&lane->lock.taken); i++) {
+    for (int i = 0; i < 5000; i++) {
+        if (!atomic_load(&lane->lock.taken)) {
+            return false;
+        }
         usleep(1000);
     }
-    return atomic_load(&lane->lock.taken);
+    return true;
 }
 
 void
