@@ -59,9 +59,14 @@ reconnect(struct conf_pair *p)
 {
     const struct qp_attr reset = { .state = QPS_RESET };
 
-    return !conf_modify(p->qa, &reset, QP_STATE)
-           && !conf_modify(p->qb, &reset, QP_STATE)
-           && conf_connect(p->qa, 1, p->qb->qpn, NULL)
+    if (conf_modify(p->qa, &reset, QP_STATE)
+        || conf_modify(p->qb, &reset, QP_STATE)) {
+        return false;
+    }
+
+    /* Else a QP may be bound for a moment to its peer's old request. */
+    fake_agent_catch_up(conf_agent);
+    return conf_connect(p->qa, 1, p->qb->qpn, NULL)
            && conf_connect(p->qb, 0, p->qa->qpn, NULL)
            && conf_lanes_become(p, 1, false);
 }
