@@ -547,4 +547,4 @@ vswitchd_plugin_ovs_vswitchd_LDADD = \
 include tests/unit/agent.mk
 
 EXTRA_DIST += tests/bench/rate tests/bench/scale tests/bench/slices \
-	tests/bench/scale_agents.py
+	tests/bench/rules tests/bench/scale_agents.py

@@ -4,17 +4,23 @@
 
 A trace needs no packet, so a companion is a port of any kind with a MAC."""
 import contextlib
+import itertools
 import json
 import os
 import shutil
+import socket
 import subprocess
+import time
 from pathlib import Path
 
 import far
-from commands import TIMEOUT, on, vsctl, wait_for
+from commands import TIMEOUT, appctl, on, scaled, vsctl, wait_for
+from verbs_peer import SUCCESS, Peer, connect
 
 HOSTS = 'h1', 'h2'
 PASSES = 'RoCEv2 passes both ways'
+DENIED = 'RoCEv2 is dropped'
+LONGER_THAN_A_DENIAL_S = 4
 
 
 def shell(host, script):
@@ -80,6 +86,69 @@ def add_flows(host, bridge, *flows, sh=shell):
 def drop(source, target, match='udp,tp_dst=4791'):
     """Returns a flow."""
     return f'{match},nw_src={source.ip},nw_dst={target.ip},actions=drop'
+
+
+def program(guest, gid=1):
+    return Peer(guest.name, [
+        'on', guest.host, 'env', f'PVRDMA_PEER_GID={gid}',
+        'PVRDMA_PEER_PAUSE_US=1000', 'pvrdma-run', '--port', guest.name, '--'])
+
+
+class Connection:
+    def __init__(self, a, b, gid=1):
+        self.a, self.b = program(a, gid), program(b, gid)
+        self.qa, self.qb = connect(self.a, self.b, 64)
+
+    def send(self):
+        self.a.start('send', self.qa, 1, 64, scaled(60) * 1000)
+
+    def has_arrived(self):
+        done = self.a.answer()['status'] == SUCCESS
+        got = self.b('wait', self.qb, 1, 64, 5000 * done)
+        assert got['done'] == done and not got['bad'], got
+        return done
+
+    def passes(self):
+        self.send()
+        return self.has_arrived()
+
+    def ends(self):
+        wait_for('the end of a connection', lambda: not self.passes(), 10)
+
+
+class Crowd:
+    """Guests of h1 of which every two are a pair in use."""
+
+    def __init__(self, n):
+        self.guests = add(*(Guest(f'g{i}', 'h1', 10 + i) for i in range(n)))
+        self.guests[0].expect(self.guests[-1], PASSES)
+
+    def use_all(self):
+        """A trace is a use, and is cheaper than a connection."""
+        with socket.socket(socket.AF_UNIX) as agent:
+            agent.connect(f'{far.rundir("h1")}/ovs-pvrdmad.'
+                          f'{far.pid_of("h1", "ovs-pvrdmad")}.ctl')
+            for a, b in itertools.combinations(self.guests, 2):
+                agent.sendall(json.dumps({'id': 0, 'method': 'pvrdma/trace',
+                                          'params': [a.name, b.ip]}).encode())
+                assert b'verdict: ' in agent.recv(1 << 16)
+
+    @staticmethod
+    def count_traces():
+        return int(appctl('coverage/read-counter', 'rules_trace'))
+
+    def cut(self, i):
+        """Returns the seconds from a new rule to the end of a connection."""
+        a, b = self.guests[i:i + 2]
+        connection = Connection(a, b)
+        assert connection.passes()
+        add_flows('h1', 'dvs0', drop(a, b))
+        since = time.monotonic()
+        wait_for('its end', lambda: not connection.passes(), 30)
+        seconds = time.monotonic() - since
+        connection.a.kill()
+        connection.b.kill()
+        return seconds
 
 
 # --- Each kind of uplink ---
@@ -167,14 +236,14 @@ class Ovn(contextlib.ExitStack):
         self.dir = here = Path(os.environ['PVRDMA_SANDBOX'])
         os.environ['PATH'] += f':{root}/usr/bin'
         for name in 'nb', 'sb':
-            file, socket = here / f'{name}.db', here / f'{name}.sock'
-            os.environ[f'OVN_{name.upper()}_DB'] = f'unix:{socket}'
+            file, path = here / f'{name}.db', here / f'{name}.sock'
+            os.environ[f'OVN_{name.upper()}_DB'] = f'unix:{path}'
             on('', 'ovsdb-tool', 'create', file,
                f'{root}/usr/share/ovn/ovn-{name}.ovsschema')
             self.start('fabric', 'ovsdb-server', file,
-                       f'--remote=punix:{socket}',
+                       f'--remote=punix:{path}',
                        f'--unixctl={here}/{name}.ctl')
-            wait_for(name, socket.exists)
+            wait_for(name, path.exists)
         on('', 'ovn-nbctl', TIMEOUT, 'init')
         self.start('fabric', 'ovn-northd')
         self.controllers = {}
@@ -184,7 +253,7 @@ class Ovn(contextlib.ExitStack):
                                                          'dummy=system'))
             far.restart(host, 'ovs-vswitchd', far.stop)
             vsctl('add-br under -- add-port under nic -- set Open_vSwitch . '
-                  f'external_ids:ovn-remote=unix:{socket} '
+                  f'external_ids:ovn-remote=unix:{path} '
                   f'external_ids:ovn-bridge={bridge} '
                   'external_ids:ovn-encap-type=geneve '
                   f'external_ids:ovn-encap-ip=10.2.0.{host[1]}', host=host)

@@ -21,8 +21,8 @@ from commands import (  # noqa: E402
     appctl, attempt, ctl, on, run_tests, vsctl, wait_for)
 from ctl import howto_blocks  # noqa: E402
 from far import restart  # noqa: E402
-from network_rules import HOSTS, PASSES, Guest, Ovn  # noqa: E402
-from rules import DENIED, LONGER_THAN_A_DENIAL_S, Connection  # noqa: E402
+from network_rules import (  # noqa: E402
+    DENIED, HOSTS, LONGER_THAN_A_DENIAL_S, PASSES, Connection, Guest, Ovn)
 
 PEERS = 'other_config:pvrdma-allowed-peers'
 

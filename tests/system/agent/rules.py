@@ -7,11 +7,9 @@ usage: rules.py TEST...
 Runs in a sandbox with the hosts h1 and h2.  The tests follow each other on the
 guests below, and leave the bridge dvs0 with its one flow NORMAL.
 """
-import itertools
 import json
 import os
 import re
-import socket
 import sys
 import time
 
@@ -20,44 +18,16 @@ import far  # noqa: E402
 import network_rules as net  # noqa: E402
 from commands import (  # noqa: E402
     appctl, attempt, ctl, on, run_tests, scaled, stopped, vsctl, wait_for)
-from network_rules import HOSTS, PASSES, Guest, add_flows, drop  # noqa: E402
-from verbs_peer import SUCCESS, Peer, connect, talk  # noqa: E402
+from network_rules import (  # noqa: E402
+    DENIED, HOSTS, LONGER_THAN_A_DENIAL_S, PASSES, Connection, Guest,
+    add_flows, drop, program)
+from verbs_peer import connect, talk  # noqa: E402
 
 GROUP = 'ff12::7'
-DENIED = 'RoCEv2 is dropped'
-LONGER_THAN_A_DENIAL_S = 4
 
 db, near, away, app1, app2 = GUESTS = [
     Guest(name, f'h{host}', number) for number, (name, host) in enumerate(
         (('db', 1), ('near', 1), ('away', 2), ('app1', 1), ('app2', 2)), 1)]
-
-
-def program(guest, gid=1):
-    return Peer(guest.name, [
-        'on', guest.host, 'env', f'PVRDMA_PEER_GID={gid}',
-        'PVRDMA_PEER_PAUSE_US=1000', 'pvrdma-run', '--port', guest.name, '--'])
-
-
-class Connection:
-    def __init__(self, a, b, gid=1):
-        self.a, self.b = program(a, gid), program(b, gid)
-        self.qa, self.qb = connect(self.a, self.b, 64)
-
-    def send(self):
-        self.a.start('send', self.qa, 1, 64, scaled(60) * 1000)
-
-    def has_arrived(self):
-        done = self.a.answer()['status'] == SUCCESS
-        got = self.b('wait', self.qb, 1, 64, 5000 * done)
-        assert got['done'] == done and not got['bad'], got
-        return done
-
-    def passes(self):
-        self.send()
-        return self.has_arrived()
-
-    def ends(self):
-        wait_for('the end of a connection', lambda: not self.passes(), 10)
 
 
 def rping(guest, address, *options):
@@ -280,43 +250,15 @@ def test_uplinks():
 
 
 def test_many():
-    """1,035 pairs on one host.  Prints how soon a rule ends a connection."""
-    def n_traces():
-        return int(appctl('coverage/read-counter', 'rules_trace'))
-
-    guests = net.add(*(Guest(f'g{n}', 'h1', n) for n in range(10, 56)))
-    guests[0].expect(guests[-1], PASSES)
-    connections = [(a, b, Connection(a, b))
-                   for a, b in zip(guests[::9], guests[1::9])]
-    path = (f'{far.rundir("h1")}/ovs-pvrdmad.'
-            f'{far.pid_of("h1", "ovs-pvrdmad")}.ctl')
-
-    def use_all():
-        with socket.socket(socket.AF_UNIX) as agent:
-            agent.connect(path)
-            for a, b in itertools.combinations(guests, 2):
-                agent.sendall(json.dumps({'id': 0, 'method': 'pvrdma/trace',
-                                          'params': [a.name, b.ip]}).encode())
-                assert b'verdict: ' in agent.recv(1 << 16)
-
-    started, before = time.monotonic(), n_traces()
-    for a, b, connection in connections:
-        use_all()
-        assert connection.passes()
-        add_flows('h1', 'dvs0', drop(a, b))
-        since = time.monotonic()
-        wait_for('its end', lambda one=connection: not one.passes(), 30)
-        print(f'a connection ended after {time.monotonic() - since:.1f} s')
-    rate = (n_traces() - before) / (time.monotonic() - started)
-    print(f'{rate:.0f} traces a second')
-    assert 0 < rate <= 300
-
-    # Pairs without a connection are given up.
-    for _, _, connection in connections:
-        connection.a.kill()
-        connection.b.kill()
-    wait_for('no pair', lambda: 'rules with' not in appctl('pvrdma/show'), 90,
-             pause_s=1)
+    """1,035 pairs on one host."""
+    crowd = net.Crowd(46)
+    started, before = time.monotonic(), crowd.count_traces()
+    crowd.use_all()
+    crowd.cut(0)
+    assert 2000 < crowd.count_traces() - before <= 300 * (time.monotonic()
+                                                          - started)
+    wait_for('the end of the pairs',
+             lambda: 'rules with' not in appctl('pvrdma/show'), 90, pause_s=1)
 
 
 if __name__ == '__main__':

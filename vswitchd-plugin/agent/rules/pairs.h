@@ -35,8 +35,14 @@ struct pair_end {
     bool is_up;
 };
 
-/* New pairs and doubtful ones take turns with the routine. */
-enum probe_queue { PROBE_URGENT, PROBE_ROUTINE, N_PROBE_QUEUES };
+/* These take turns, so a guest that asks for many forbidden peers cannot delay
+ * the end of others' connections by much. */
+enum probe_queue {
+    PROBE_URGENT,               /* New pairs, and drops to be confirmed. */
+    PROBE_ROUTINE,
+    PROBE_DENIED,               /* The routine of denied pairs. */
+    N_PROBE_QUEUES,
+};
 
 /* This host's half of one direction. */
 struct probe {

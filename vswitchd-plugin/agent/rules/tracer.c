@@ -134,7 +134,9 @@ finish(struct probe *probe, struct half *half)
         probe_schedule(probe, half->finding ? PROBE_URGENT : PROBE_ROUTINE,
                        now + ASKING_MS);
     } else {
-        probe_schedule(probe, PROBE_ROUTINE, ROUND_UP(now + 1, ROUTINE_MS));
+        probe_schedule(probe, pair->verdict.value == PATH_VERDICT_DENIED
+                              ? PROBE_DENIED : PROBE_ROUTINE,
+                       ROUND_UP(now + 1, ROUTINE_MS));
     }
 }
 
@@ -317,9 +319,25 @@ start(struct probe *probe)
 static long long int
 get_due(void)
 {
-    return vswitchd_count_calls() ? LLONG_MAX
-           : MAX(next_batch_at, MIN(probes_get_due(PROBE_URGENT),
-                                    probes_get_due(PROBE_ROUTINE)));
+    long long int due = LLONG_MAX;
+
+    for (int i = 0; i < N_PROBE_QUEUES && !vswitchd_count_calls(); i++) {
+        due = MIN(due, probes_get_due(i));
+    }
+    return MAX(next_batch_at, due);
+}
+
+/* Returns a probe that is due, from the next queue that has one, or NULL. */
+static struct probe *
+take_next(long long int now)
+{
+    static unsigned int turn;
+    struct probe *probe = NULL;
+
+    for (int i = 0; i < N_PROBE_QUEUES && !probe; i++) {
+        probe = probes_take(turn++ % N_PROBE_QUEUES, now);
+    }
+    return probe;
 }
 
 /* A new pair may have a companion that the last list lacks. */
@@ -349,13 +367,8 @@ tracer_run(void)
         ports_read_at = now;
     }
 
-    for (int turn = 0; vswitchd_count_calls() < VSWITCHD_MAX_CALLS; turn++) {
-        struct probe *probe = probes_take(turn % 2, now);
-
-        probe = probe ? probe : probes_take(!(turn % 2), now);
-        if (!probe) {
-            break;
-        }
+    for (struct probe *probe; vswitchd_count_calls() < VSWITCHD_MAX_CALLS
+                              && (probe = take_next(now));) {
         start(probe);
     }
     next_batch_at = now + DIV_ROUND_UP(vswitchd_count_calls() * TRACE_US,
