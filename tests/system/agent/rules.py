@@ -230,7 +230,13 @@ def test_outages():
               'ovs-ofctl --bundle replace-flows dvs0 -')
     for one in connections:
         one.ends()
+
+    # A switch that awaits its flows forwards by none.
+    vsctl('set Open_vSwitch . other_config:flow-restore-wait=true')
     reset_flows()
+    db.expect(app1, DENIED, 'flow-restore-wait')
+    vsctl('clear Open_vSwitch . other_config')
+    db.expect(app1, PASSES)
 
 
 def test_uplinks():

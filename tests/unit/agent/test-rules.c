@@ -12,6 +12,7 @@
 #include "agent/rules/verdict.h"
 #include "common/value.h"
 #include "util.h"
+#include "vswitch-idl.h"
 
 #include "test-agent.h"
 
@@ -254,11 +255,49 @@ test_rules_departures(void)
                           OPTION "))),3", ""), FINDING_UNREADABLE);
 }
 
+static void
+test_rules_kinds_of_ports(void)
+{
+    struct ovsrec_interface eth0 = { .name = "eth0", .type = "" };
+    struct ovsrec_interface veth = { .name = "veth", .type = "" };
+    struct ovsrec_port port = {
+        .interfaces = (struct ovsrec_interface *[]) { &eth0, &veth },
+        .n_interfaces = 2,
+    };
+    struct ovsrec_bridge br = {
+        .name = "br0", .ports = (struct ovsrec_port *[]) { &port },
+        .n_ports = 1,
+    };
+
+    smap_init(&br.external_ids);
+    smap_init(&eth0.external_ids);
+    smap_init(&veth.external_ids);
+    smap_init(&eth0.status);
+    smap_init(&veth.status);
+    smap_add(&veth.status, "driver_name", "veth");
+    for (int is_tap = 0; is_tap < 2; is_tap++) {
+        struct switch_ports ports;
+
+        smap_replace(&eth0.status, "driver_name", is_tap ? "tun" : "ice");
+        switch_ports_init(&ports, "system@ovs-system: hit:0\n  br0:\n"
+                          "    eth0 1/1: (system)\n    veth 2/2: (system)\n");
+        switch_ports_describe(&ports, &br);
+        CU_ASSERT_EQUAL(switch_ports_find(&ports, "system", 1, &in6addr_any)
+                        ->kind, is_tap ? SWITCH_PORT_LOCAL : SWITCH_PORT_NIC);
+        CU_ASSERT_EQUAL(switch_ports_find(&ports, "system", 2, &in6addr_any)
+                        ->kind, is_tap ? SWITCH_PORT_VETH : SWITCH_PORT_LOCAL);
+        switch_ports_uninit(&ports);
+    }
+    smap_destroy(&eth0.status);
+    smap_destroy(&veth.status);
+}
+
 CU_TestInfo rules_tests[] = {
     { "verdicts", test_rules_verdicts },
     { "inheritance", test_rules_inheritance },
     { "addresses", test_rules_addresses },
     { "one host", test_rules_one_host },
     { "departures", test_rules_departures },
+    { "kinds of ports", test_rules_kinds_of_ports },
     CU_TEST_INFO_NULL,
 };

@@ -233,8 +233,8 @@ reaches(const struct trace_text *t, const struct switch_port *port)
     return false;
 }
 
-/* Fills '*d' by the outputs that lead to other hosts.  A flood has many: of
- * those a NIC is preferred to a veth, and the tunnel to the peer to others. */
+/* Fills '*d' by the outputs that lead to other hosts.  A flood has many,
+ * of which the tunnel to the peer is preferred to other tunnels. */
 static void
 find_departure(const struct half_question *q, const struct switch_ports *ports,
                const char *datapath, const struct trace_text *t,

@@ -143,6 +143,25 @@ describe_interface(struct switch_ports *ports, const struct ovsrec_port *row,
     }
 }
 
+/* Beside a real NIC, a veth is a container's. */
+static void
+demote_veths(struct switch_ports *ports, const char *bridge)
+{
+    struct switch_port *port;
+    bool has_nic = false;
+
+    HMAP_FOR_EACH (port, node, &ports->by_number) {
+        has_nic = has_nic || (port->kind == SWITCH_PORT_NIC
+                              && !strcmp(port->bridge, bridge));
+    }
+    HMAP_FOR_EACH (port, node, &ports->by_number) {
+        if (has_nic && port->kind == SWITCH_PORT_VETH
+            && !strcmp(port->bridge, bridge)) {
+            port->kind = SWITCH_PORT_LOCAL;
+        }
+    }
+}
+
 /* Adds what the database has about the ports of 'br'. */
 void
 switch_ports_describe(struct switch_ports *ports,
@@ -171,6 +190,7 @@ switch_ports_describe(struct switch_ports *ports,
             ports->mirror_vlans[vlan / 8] |= 1 << vlan % 8;
         }
     }
+    demote_veths(ports, br->name);
     ports->controllers += started ? hash_string(started, 0) : 0;
 }
 

@@ -27,6 +27,8 @@ COVERAGE_DEFINE(rules_trace);
 #define ASKING_MS 100           /* ...and while a guest waits for the first. */
 #define TRACE_US 3500           /* The pause that each trace earns. */
 
+#define NO_SWITCH "ovs-vswitchd does not run"
+
 /* Whether a bridge has any flow.  A restarted switch has none, and drops all.
  * The dump may be large, so it is asked for only to explain a table miss. */
 struct flow_dump {
@@ -39,7 +41,7 @@ static struct switch_ports ports;
 static long long int ports_read_at = LLONG_MIN;
 static struct shash dumps = SHASH_INITIALIZER(&dumps);  /* By bridge. */
 static long long int next_batch_at;
-static bool is_running;         /* Did ovs-vswitchd answer last time? */
+static const char *why_away = NO_SWITCH;        /* NULL: it forwards. */
 
 void
 tracer_init(struct ovsdb_idl *ovs_idl)
@@ -96,9 +98,7 @@ make_question(const struct probe *probe, struct half_question *q,
         *half = (struct half) { .finding = FINDING_PASS };
         return false;
     }
-    if (from->host
-        && (!pair->has_crossing || !pair->has_departure
-            || pair->probes[!probe->sender].half.finding != FINDING_PASS)) {
+    if (from->host && (!pair->has_crossing || !pair->has_departure)) {
         half_set(half, FINDING_UNKNOWN, "it is not known how packets come");
         return false;
     }
@@ -254,7 +254,12 @@ take_ports(void *aux OVS_UNUSED, const char *text,
     OVSREC_BRIDGE_FOR_EACH (br, idl) {
         switch_ports_describe(&ports, br);
     }
-    is_running = text;
+
+    /* Until its flows are restored, a bridge's default flow passes all. */
+    const struct ovsrec_open_vswitch *ovs = ovsrec_open_vswitch_first(idl);
+    why_away = !text || !ovs ? NO_SWITCH
+               : smap_get_bool(&ovs->other_config, "flow-restore-wait", false)
+               ? "ovs-vswitchd has other_config:flow-restore-wait" : NULL;
     ports_read_at = time_msec();
     if (ports.controllers == controllers) {
         return;
@@ -275,7 +280,7 @@ finish_without_switch(struct probe *probe)
 {
     struct half half;
 
-    half_set(&half, FINDING_UNKNOWN, "ovs-vswitchd does not run");
+    half_set(&half, FINDING_UNKNOWN, "%s", why_away);
     drop_timer_note_restart(&probe->timer, false, time_msec());
     finish(probe, &half);
 }
@@ -286,7 +291,7 @@ lose_switch(void)
 {
     struct pair *pair;
 
-    is_running = false;
+    why_away = NO_SWITCH;
     shash_clear_free_data(&dumps);
     HMAP_FOR_EACH (pair, node, pairs_get_all()) {
         finish_without_switch(&pair->probes[0]);
@@ -302,7 +307,7 @@ start(struct probe *probe)
     struct half half;
     bool needs_switch = make_question(probe, &q, &half);
 
-    if (needs_switch && !is_running) {
+    if (needs_switch && why_away) {
         finish_without_switch(probe);
     } else if (needs_switch
                && half_ask(&q, &ports, arguments, &probe->sent, &half)) {
