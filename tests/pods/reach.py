@@ -45,7 +45,7 @@ def test_reach(bed):
     start(first, second, far)
     wait_for('the policy', lambda: 'NetworkPolicy guard of namespace'
              in verdict(first, far.address))
-    refusal(second, far)
+    refusal(first, far)
     kubectl('label', *second.words, 'role=client')
     wait_for('the label',
              lambda: 'verdict: tcp' in verdict(first, far.address))
