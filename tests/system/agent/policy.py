@@ -389,7 +389,8 @@ def test_complaints():
     set_switch_option("pvrdma_path", "tcp")
     for words in ("peers of Port h1p1 is ignored", "Bridge dvs0 is ignored",
                   "the nearest is other_config:pvrdma-path of the Interface",
-                  "qos of Port h1p1 is not applied", "fail_mode of Bridge",
+                  "qos of Port h1p1 is not applied",
+                  "rules of bridge dvs0 do not apply",
                   "ingress_policing_kpkts_rate of Interface h1p1 is not",
                   "pvrdma_path of Switch dvs0 is ignored"):
         told(words)
