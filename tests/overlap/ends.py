@@ -22,18 +22,17 @@ PROGRAMS = Path(os.environ['PVRDMA_PROGDIR'])
 NUMBERS = itertools.count(1)
 MAX_PORTS = 4                   # Of one host, with a rate limit.
 RC, SRQ, UD = range(3)
-WITH_COMPANIONS = 'pa', 'pb', 'va', 'vb'
 
 # As print_counts() in programs/many/traffic.c.
 Counts = collections.namedtuple(
     'Counts', 'counter status posted done sends adds recvs got wrong')
 
 
-def add_port(name, *hosts, switch='dvs0'):
+def add_port(name, *hosts, switch='dvs0', has_companion=False):
     """Returns the port's address."""
     number = next(NUMBERS)
     address, option = f'10.9.0.{number}', ''
-    for host in hosts if name in WITH_COMPANIONS else ():
+    for host in hosts if has_companion else ():
         guest = network_rules.Guest(name, host, number)
         option = 'companion=' + guest.companion
         vsctl(guest.plug() + ' -- --may-exist add-port dvs0 nic -- set '
@@ -58,10 +57,12 @@ class End(Child):
     """A program on its own port.  Any thread may give it commands."""
 
     switch = 'dvs0'
+    with_companions = ()        # The names of such ports.
 
     def __init__(self, name, *hosts):
         self.name, self.host = name, hosts[0]
-        self.address = add_port(name, *hosts, switch=self.switch)
+        self.address = add_port(name, *hosts, switch=self.switch,
+                                has_companion=name in self.with_companions)
         self.lock = threading.RLock()
 
     def launch(self, *argv):
@@ -90,6 +91,8 @@ class End(Child):
 
 
 class Process(End):
+    with_companions = 'pa', 'pb'
+
     def __init__(self, name, host, version):
         super().__init__(name, host)
         self.prefix = version.command(host, 'pvrdma-run', '--port', name, '--')
@@ -101,6 +104,8 @@ class Process(End):
 
 class Guest(End):
     """A played guest, with a pvrdma-vm on each of its hosts."""
+
+    with_companions = 'va', 'vb'
 
     def __init__(self, name, hosts, program='vm-many', *arguments):
         super().__init__(name, *hosts)
