@@ -42,7 +42,8 @@ def test_reach(bed):
     for pod in first, second:
         pod.object['spec']['hostNetwork'] = True
     admit(far, {'podSelector': {'matchLabels': {'role': 'client'}}})
-    start(first, second, far)
+    start(first, far)           # Their port has the name of the first.
+    start(second)
     wait_for('the policy', lambda: 'NetworkPolicy guard of namespace'
              in verdict(first, far.address))
     refusal(first, far)
