@@ -37,10 +37,12 @@
 #include "agent/port/session.h"
 #include "agent/stream/guest-socket.h"
 #include "agent/util/history.h"
+#include "common/ovs-compat.h"
 #include "fuzz/agent.h"
 #include "fuzz/clock.h"
 #include "jsonrpc.h"
 #include "openvswitch/dynamic-string.h"
+#include "openvswitch/poll-loop.h"
 #include "stream.h"
 #include "svec.h"
 #include "wire/chan-stream.h"
@@ -66,7 +68,7 @@
 #define PAIR "channel qpn peer_qpn"
 #define TRANSPORT \
     "channel #lane attempt ?carry gid #lid mtu qpn #bulk_qpn #psn"
-#define FIRST_METHOD 3          /* The one that an input's 0 stands for. */
+#define FIRST_METHOD 5          /* The one that an input's 0 stands for. */
 #define SENDER "switch port session gid"
 #define CM "switch port gid endpoint peer_gid peer #service #tries size data"
 static const struct method {
@@ -78,6 +80,9 @@ static const struct method {
     { "transport-open", TRANSPORT, false },
     { "transport-opened", TRANSPORT, true },
     { "transport-end", "channel lane attempt #error", false },
+    { "rules", "switch port peer_port gid peer_gid out in out_reason "
+               "in_reason ?wanted ?tunnel ?nic ?heard ?passes", false },
+    { "busy", "?reason", false },
     { "open", "channel #lane #generation relay " ENDS " " UPLINK " ?direct "
               "?probes ?upgrade", false },
     { "opened", "channel lane generation ticket relay " UPLINK " ?address "
@@ -111,8 +116,6 @@ static const struct method {
     { "members", "session mgid members", true },
     { "cm", CM " ?gone", false },
     { "cm-failed", CM " #error", true },
-    { "rules", "switch port peer_port gid peer_gid out in out_reason "
-               "in_reason ?wanted ?tunnel ?nic ?heard ?passes", false },
     { "hello", "version level host", false },
 };
 
@@ -260,6 +263,10 @@ run_agent(void)
     for (int i = 0; i < 2; i++) {
         far_run();
         fuzz_agent_run_once();
+
+        far_wait();             /* Writes the batches. */
+        poll_immediate_wake();
+        poll_block();
     }
 }
 
@@ -646,8 +653,19 @@ note_channel(const char *method, const struct json *params)
     }
 }
 
-/* Takes the agent's messages.  Each must be valid JSON, and of a method that
- * the fuzzer sends too. */
+/* The agent's method must be one that the fuzzer sends too. */
+static void
+take_message(const char *method, const struct json *params)
+{
+    for (size_t i = 0; strcmp(methods[i].name, method) != 0;) {
+        i++;
+        FUZZ_CHECK(i < ARRAY_SIZE(methods));
+    }
+    FUZZ_CHECK(params && params->type == JSON_OBJECT);
+    note_channel(method, params);
+}
+
+/* Takes the agent's messages, which must be valid JSON. */
 static void
 host_receive(struct host *h)
 {
@@ -655,14 +673,15 @@ host_receive(struct host *h)
     int error;
 
     while (!(error = jsonrpc_recv(h->rpc, &msg))) {
-        size_t i = 0;
+        bool is_probe = msg->type != JSONRPC_NOTIFY;
 
-        if (msg->type == JSONRPC_NOTIFY) {      /* Else it is a probe. */
-            while (strcmp(methods[i].name, msg->method)) {
-                FUZZ_CHECK(++i < ARRAY_SIZE(methods));
+        if (!is_probe && !strcmp(msg->method, "batch")) {
+            for (size_t i = 0; i < json_array_size(msg->params); i += 2) {
+                take_message(json_string(json_array_at(msg->params, i)),
+                             json_array_at(msg->params, i + 1));
             }
-            FUZZ_CHECK(peer_link_params(msg));
-            note_channel(msg->method, peer_link_params(msg));
+        } else if (!is_probe) {
+            take_message(msg->method, peer_link_params(msg));
         }
         jsonrpc_msg_destroy(msg);
     }
