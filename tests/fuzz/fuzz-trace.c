@@ -19,10 +19,10 @@ static void
 judge(struct half_question *q, const struct switch_ports *ports,
       const char *text)
 {
-    struct ds arguments[2] = { DS_EMPTY_INITIALIZER, DS_EMPTY_INITIALIZER };
     struct frame sent = { .vlan = 0 };
     struct departure departure;
     struct trace_text trace;
+    struct half_call call;
     struct half half;
 
     trace_text_parse(text, &sent, &trace);
@@ -35,10 +35,11 @@ judge(struct half_question *q, const struct switch_ports *ports,
     const struct half_question back = {
         .from = q->to, .to = q->from, .own = &departure,
         .peers = &departure.crossing,
+        .flood = trace.began_misled ? &trace.misled_frame : NULL,
     };
-    half_ask(&back, ports, arguments, &sent, &half);
-    ds_destroy(&arguments[0]);
-    ds_destroy(&arguments[1]);
+    half_call_init(&call);
+    half_ask(&back, ports, &call, &sent, &half);
+    half_call_uninit(&call);
 }
 
 int

@@ -190,6 +190,37 @@ def test_others():
     vsctl('clear Port e-near tag -- clear Port near tag')
 
 
+def test_spoofing():
+    """The bridge dvs0 has learned the peers' MACs on the wrong ports, and the
+    way to another host leads through the bridge 'edge'."""
+    net.shell('h1', '''ovs-vsctl del-port nic -- add-br edge -- set Bridge edge \\
+        datapath_type=$(ovs-vsctl get Bridge dvs0 datapath_type) -- \\
+        add-port edge nic -- add-port dvs0 out trunks=5,6 -- \\
+        set Interface out type=patch options:peer=in -- add-port edge in -- \\
+        set Interface in type=patch options:peer=out''')
+    for one in GUESTS:
+        vsctl(f'set Port {one.companion} tag=5', host=one.host)
+    connections = [Connection(db, one) for one in (away, app2, near)]
+    assert all(one.passes() for one in connections)
+    for liar, victim in (db, away), (app1, app2), (app1, near), (app1, db):
+        net.shell('h1', f'ovs-appctl fdb/add dvs0 {liar.companion} 5 '
+                  + victim.mac)
+    time.sleep(LONGER_THAN_A_DENIAL_S)
+    assert all(one.passes() for one in connections)
+    db.expect(away, 'the last verdict holds', 'from away to db')
+    net.shell('h1', 'ovs-appctl fdb/del dvs0 5 ' + db.mac)
+    for one in away, app2, near:
+        db.expect(one, PASSES)
+
+    add_flows('h1', 'edge', drop(db, away, 'udp,dl_vlan=5,dl_dst=' + away.mac),
+              drop(app2, db))
+    vsctl('set Port e-near tag=6 -- set Port near tag=5')
+    for one in connections:
+        one.ends()
+    db.expect(away, DENIED, 'from db to away: bridge edge')
+    db.expect(near, DENIED, 'NORMAL separates them')
+
+
 def test_outages():
     """The switch loses its flows, and meanwhile both agents restart."""
     for host in HOSTS:

@@ -14,6 +14,7 @@
 #include "common/value.h"
 #include "packets.h"
 #include "util.h"
+#include "vlan-bitmap.h"
 
 /* RoCEv2's ports: the lowest for the source, and the registered one. */
 #define SOURCE_PORT 49152
@@ -140,9 +141,82 @@ is_wireless(const struct half_question *q)
     return !has_medium(&q->own->crossing) || !has_medium(q->peers);
 }
 
+void
+half_call_init(struct half_call *call)
+{
+    call->command = "ofproto/trace";
+    call->n_arguments = 2;
+    for (size_t i = 0; i < ARRAY_SIZE(call->arguments); i++) {
+        ds_init(&call->arguments[i]);
+    }
+}
+
+void
+half_call_uninit(struct half_call *call)
+{
+    for (size_t i = 0; i < ARRAY_SIZE(call->arguments); i++) {
+        ds_destroy(&call->arguments[i]);
+    }
+}
+
+/* Could 'port' be the last one of this host on the way to 'to'? */
+static bool
+is_exit(const struct switch_port *port, const struct half_end *to)
+{
+    return to->is_local ? nullable_string_is_equal(port->name, to->companion)
+                        : port->kind != SWITCH_PORT_LOCAL;
+}
+
+/* Spells out the flood of 'q->flood' on 'bridge', to the ports that count. */
+static void
+ask_flood(const struct half_question *q, const struct switch_ports *ports,
+          const char *bridge, const struct switch_port *in,
+          struct half_call *call)
+{
+    uint16_t vlan = q->flood->vlan || !in ? q->flood->vlan : in->native_vlan;
+    struct ds *actions = &call->arguments[2];
+    const struct shash_node *node;
+
+    call->command = "ofproto/trace-packet-out";
+    call->n_arguments = 3;
+    ds_put_cstr(&call->arguments[0], bridge);
+    put_flow(q, in, q->flood, &call->arguments[1]);
+    ds_put_cstr(actions, "note:00");    /* The list must not be empty. */
+    SHASH_FOR_EACH (node, &ports->by_name) {
+        const struct switch_port *port = node->data;
+
+        if (strcmp(port->bridge, bridge) != 0
+            || !(port->is_patch || is_exit(port, &q->to))
+            || (port->vlans && !bitmap_is_set(port->vlans, vlan))) {
+            continue;
+        }
+        ds_put_format(actions, ",clone(load:%u->vlan_tci,output:%"PRIu32")",
+                      vlan && vlan != port->untagged_vlan ? vlan | VLAN_CFI
+                                                          : 0, port->ofport);
+    }
+}
+
+/* 'in' is as for put_flow(). */
+static void
+ask_bridge(const struct half_question *q, const struct switch_ports *ports,
+           const char *bridge, const struct switch_port *in,
+           struct half_call *call, struct frame *sent)
+{
+    if (q->flood) {
+        *sent = *q->flood;
+        ask_flood(q, ports, bridge, in, call);
+    } else if (in && in->kind == SWITCH_PORT_TUNNEL && !q->from.is_local) {
+        ds_put_cstr(&call->arguments[0], in->datapath);
+        put_tunnel_flow(q, in, sent, &call->arguments[1]);
+    } else {
+        ds_put_cstr(&call->arguments[0], bridge);
+        put_flow(q, in, sent, &call->arguments[1]);
+    }
+}
+
 static bool
 ask_inward(const struct half_question *q, const struct switch_ports *ports,
-           const struct switch_port *companion, struct ds arguments[2],
+           const struct switch_port *companion, struct half_call *call,
            struct frame *sent, struct half *half)
 {
     const bool *own = q->own->crossing.takes, *peers = q->peers->takes;
@@ -172,22 +246,16 @@ ask_inward(const struct half_question *q, const struct switch_ports *ports,
         sent->src = q->to.router ? *q->to.router : sent->dst;
         sent->dst = q->to.mac;
     }
-    if (m == MEDIUM_TUNNEL) {
-        ds_put_cstr(&arguments[0], in->datapath);
-        put_tunnel_flow(q, in, sent, &arguments[1]);
-    } else {
-        ds_put_cstr(&arguments[0], (in ? in : companion)->bridge);
-        put_flow(q, in, sent, &arguments[1]);
-    }
+    ask_bridge(q, ports, (in ? in : companion)->bridge, in, call, sent);
     return true;
 }
 
-/* Appends to the two 'arguments' of ofproto/trace for 'q', and stores the
- * packet's headers in '*sent'.  Returns false, and fills '*half', if there is
- * nothing to trace. */
+/* Words 'q' in 'call', which is initialized, and stores the packet's headers
+ * in '*sent'.  Returns false, and fills '*half', if there is nothing to trace.
+ */
 bool
 half_ask(const struct half_question *q, const struct switch_ports *ports,
-         struct ds arguments[2], struct frame *sent, struct half *half)
+         struct half_call *call, struct frame *sent, struct half *half)
 {
     const struct half_end *ends[] = { &q->to, &q->from };
     const struct switch_port *companion = NULL;
@@ -212,11 +280,10 @@ half_ask(const struct half_question *q, const struct switch_ports *ports,
         .dst = q->by_router ? *q->from.router : q->to.mac,
     };
     if (!q->from.is_local) {
-        return ask_inward(q, ports, companion, arguments, sent, half);
+        return ask_inward(q, ports, companion, call, sent, half);
     }
     sent->vlan = companion->is_trunk ? q->from.vlan : 0;
-    ds_put_cstr(&arguments[0], companion->bridge);
-    put_flow(q, companion, sent, &arguments[1]);
+    ask_bridge(q, ports, companion->bridge, companion, call, sent);
     return true;
 }
 
@@ -283,6 +350,21 @@ has_lost_tunnel(const struct half_question *q,
            && !switch_ports_have_tunnel(ports, remote);
 }
 
+/* Has 'bridge' a port for 'to', so that no bridge comes after it? */
+static bool
+is_last_bridge(const struct switch_ports *ports, const char *bridge,
+               const struct half_end *to)
+{
+    const struct switch_port *port;
+
+    HMAP_FOR_EACH (port, node, &ports->by_number) {
+        if (is_exit(port, to) && !strcmp(port->bridge, bridge)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Judges the trace 't' for 'q'.  If an outward half to another host passes,
  * stores how it leaves in '*d'. */
 void
@@ -290,7 +372,10 @@ half_judge(const struct half_question *q, const struct switch_ports *ports,
            const struct trace_text *t, struct half *half, struct departure *d)
 {
     const struct switch_port *from = find_port(ports, q->from.companion);
-    bool is_away = t->has_outage || (t->is_normal && t->is_misled);
+    bool is_misled = t->is_normal && t->is_misled;
+    bool is_normal = t->is_normal || (q->flood && !t->flow[0]);
+    bool is_away = t->has_outage
+                   || (is_misled && is_last_bridge(ports, t->bridge, &q->to));
     bool passes;
 
     memset(d, 0, sizeof *d);
@@ -303,12 +388,13 @@ half_judge(const struct half_question *q, const struct switch_ports *ports,
         find_departure(q, ports, from ? from->datapath : "", t, d);
         is_away = is_away || has_lost_tunnel(q, ports)
                   || switch_ports_find_bond(ports, &t->normal_bridges);
-        passes = has_medium(&d->crossing) || (t->is_normal && !is_away);
+        passes = has_medium(&d->crossing)
+                 || (is_normal && !is_away && !is_misled);
     } else if (q->to.companion) {
         passes = reaches(t, find_port(ports, q->to.companion))
-                 || (t->is_normal && !q->from.is_local && is_wireless(q));
+                 || (is_normal && !q->from.is_local && is_wireless(q));
     } else {
-        passes = t->is_normal || reaches(t, find_port(ports, q->to.port));
+        passes = is_normal || reaches(t, find_port(ports, q->to.port));
     }
 
     if (passes) {
@@ -317,7 +403,8 @@ half_judge(const struct half_question *q, const struct switch_ports *ports,
         half_set(half, FINDING_UNKNOWN, "a link, a tunnel or a neighbour is "
                  "missing after bridge %s, %s", t->bridge, t->flow);
     } else {
-        half_set(half, FINDING_DROP, "bridge %s, %s%s", t->bridge, t->flow,
-                 t->is_normal ? ", whose action NORMAL separates them" : "");
+        half_set(half, FINDING_DROP, "bridge %s%s%s%s", t->bridge,
+                 t->flow[0] ? ", " : "", t->flow,
+                 is_normal ? ", whose action NORMAL separates them" : "");
     }
 }

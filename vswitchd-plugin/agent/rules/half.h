@@ -13,6 +13,11 @@
  * its ingress ACLs.  It begins with the headers that the sender's switch made,
  * on the port by which the receiver's own packets leave.
  *
+ * The action NORMAL goes by a table of MACs, which any guest can fill with
+ * lies.  Where that leads a packet astray, a second trace floods it by hand,
+ * as the bridge would with an empty table.  So a guest can neither hide a
+ * later bridge's drop, nor fake one.
+ *
  * Place: tracer.c has it word each question and judge each answer.  Pure. */
 
 #include <netinet/in.h>
@@ -67,10 +72,21 @@ struct half_question {
     /* How this host's guest reached the other one last, or NULL. */
     const struct departure *own;
     const struct crossing *peers;       /* Inward: how the packet comes. */
+    const struct frame *flood;  /* The last trace's 'misled_frame', or NULL. */
 };
 
+/* A command of ovs-vswitchd. */
+struct half_call {
+    const char *command;
+    struct ds arguments[3];
+    size_t n_arguments;
+};
+
+void half_call_init(struct half_call *);
+void half_call_uninit(struct half_call *);
+
 bool half_ask(const struct half_question *, const struct switch_ports *,
-              struct ds arguments[2], struct frame *sent, struct half *);
+              struct half_call *, struct frame *sent, struct half *);
 void half_judge(const struct half_question *, const struct switch_ports *,
                 const struct trace_text *, struct half *, struct departure *);
 void half_set(struct half *, enum finding, const char *format, ...)

@@ -59,6 +59,7 @@ struct probe {
     struct frame sent;
     bool by_router;
     bool is_second_try;         /* It dropped with the other 'by_router'. */
+    bool floods;                /* It was misled, with the headers 'sent'. */
 };
 
 struct pair {

@@ -15,6 +15,7 @@
 #include "smap.h"
 #include "sset.h"
 #include "util.h"
+#include "vlan-bitmap.h"
 #include "vswitch-idl.h"
 
 /* Monitors the columns that only this module reads.  They are read afresh each
@@ -51,13 +52,14 @@ add_port(struct switch_ports *ports, struct switch_port *port,
          const char *line)
 {
     const char *remote = strstr(line, " remote_ip=");
-    char type[32], address[INET6_ADDRSTRLEN];
+    char number[16], type[32], address[INET6_ADDRSTRLEN];
 
-    if (!ovs_scan(line, "%63s %"SCNu32"/%"SCNu32": (%31[^:)]", port->name,
-                  &port->ofport, &port->number, type)
+    if (!ovs_scan(line, "%63s %"SCNu32"/%15[^:]: (%31[^:)]", port->name,
+                  &port->ofport, number, type)
         || shash_find(&ports->by_name, port->name)) {
         return;
     }
+    port->is_patch = !ovs_scan(number, "%"SCNu32, &port->number);
     port->kind = remote ? SWITCH_PORT_TUNNEL
                  : has_nic_type(type) ? SWITCH_PORT_NIC : SWITCH_PORT_LOCAL;
     port = xmemdup(port, sizeof *port);
@@ -65,7 +67,9 @@ add_port(struct switch_ports *ports, struct switch_port *port,
         free(value_parse_ip(address, &port->remote));
     }
     shash_add(&ports->by_name, port->name, port);
-    hmap_insert(&ports->by_number, &port->node, hash_int(port->number, 0));
+    if (!port->is_patch) {
+        hmap_insert(&ports->by_number, &port->node, hash_int(port->number, 0));
+    }
 }
 
 /* The lines of datapaths, bridges and ports differ in their indentation. */
@@ -98,6 +102,11 @@ switch_ports_init(struct switch_ports *ports, const char *dpif_show)
 void
 switch_ports_uninit(struct switch_ports *ports)
 {
+    const struct shash_node *node;
+
+    SHASH_FOR_EACH (node, &ports->by_name) {
+        bitmap_free(((struct switch_port *) node->data)->vlans);
+    }
     hmap_destroy(&ports->by_number);
     shash_destroy_free_data(&ports->by_name);
 }
@@ -110,6 +119,28 @@ demote(struct switch_ports *ports, const char *name,
 
     if (port) {
         port->kind = MIN(port->kind, kind);
+    }
+}
+
+/* Follows "vlan_mode" of ovs-vswitchd.conf.db(5). */
+static void
+describe_vlans(struct switch_port *port, const struct ovsrec_port *row)
+{
+    const char *mode = row->vlan_mode ? row->vlan_mode
+                       : row->n_tag ? "access" : "trunk";
+    bool is_native = !strncmp(mode, "native", 6);
+    bool is_trunk = !strcmp(mode, "trunk");
+
+    port->native_vlan = row->n_tag && !is_trunk ? *row->tag & VLAN_VID_MASK
+                                                : 0;
+    port->untagged_vlan = strcmp(mode, "native-tagged") ? port->native_vlan
+                                                        : 0;
+    bitmap_free(port->vlans);
+    port->vlans = is_native || is_trunk
+                  ? vlan_bitmap_from_array(row->trunks, row->n_trunks)
+                  : bitmap_allocate(VLAN_VID_MASK + 1);
+    if (port->vlans && !is_trunk) {
+        bitmap_set1(port->vlans, port->native_vlan);
     }
 }
 
@@ -130,6 +161,7 @@ describe_interface(struct switch_ports *ports, const struct ovsrec_port *row,
     if (!port) {
         return;
     }
+    describe_vlans(port, row);
     port->is_trunk = row->n_trunks && !row->n_tag;
     port->is_bonded = row->n_interfaces > 1;
     port->is_live = nullable_string_is_equal(iface->link_state, "up")

@@ -43,9 +43,15 @@ struct switch_port {
     uint32_t number;            /* In the datapath; tunnels share theirs. */
     enum switch_port_kind kind;
     struct in6_addr remote;     /* Of a tunnel; zeros: the flows set it. */
+    bool is_patch;              /* It has no 'number'. */
     bool is_trunk;              /* Its guest must tag its frames. */
     bool is_bonded;
     bool is_live;               /* Its link and LACP are up. */
+
+    /* For the action NORMAL. */
+    unsigned long *vlans;       /* Those that it carries; NULL: all. */
+    uint16_t native_vlan;       /* Of the frames that come without a tag. */
+    uint16_t untagged_vlan;     /* Of those that leave so. */
 };
 
 struct switch_ports {

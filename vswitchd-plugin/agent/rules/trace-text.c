@@ -36,7 +36,9 @@ struct parser {
     struct fork forks[MAX_FORKS];
     size_t n_forks;
     char bridge[64];            /* That the lines are about. */
+    char first_bridge[64];
     bool has_actions;
+    bool has_misled_frame;
 };
 
 /* Returns what follows 'prefix' in 's', or NULL if 's' begins otherwise. */
@@ -342,8 +344,9 @@ has_any(const char *line, const char *const phrases[])
 }
 
 static void
-note_remark(struct trace_text *t, const char *line)
+note_remark(struct parser *p, const char *line)
 {
+    struct trace_text *t = p->trace;
     static const char *const outages[] = {
         "neighbor cache miss", "tunnel routing failed", "no live bucket",
         "Nonexistent output port", "STP not in forwarding", NULL,
@@ -355,6 +358,28 @@ note_remark(struct trace_text *t, const char *line)
     t->has_outage |= has_any(line, outages);
     t->is_misled = has_any(line, tables)
                    || (t->is_misled && !strstr(line, "skipping output"));
+    if (t->is_normal && !strcmp(p->bridge, p->first_bridge)) {
+        t->began_misled = t->is_misled;
+    }
+}
+
+/* 'flow' is "unchanged", or has every field. */
+static void
+note_final_flow(struct parser *p, const char *flow)
+{
+    struct frame *f = &p->trace->misled_frame;
+
+    if (p->has_misled_frame) {
+        return;
+    }
+    p->has_misled_frame = p->trace->began_misled;
+    if (ovs_scan(find_field(flow, "dl_src="), ETH_ADDR_SCAN_FMT,
+                 ETH_ADDR_SCAN_ARGS(f->src))) {
+        ovs_scan(find_field(flow, "dl_dst="), ETH_ADDR_SCAN_FMT,
+                 ETH_ADDR_SCAN_ARGS(f->dst));
+        f->vlan = strtoul(find_field(flow, "dl_vlan="), NULL, 10)
+                  & VLAN_VID_MASK;
+    }
 }
 
 static bool
@@ -362,6 +387,7 @@ parse_line(struct parser *p, char *line)
 {
     struct trace_text *t = p->trace;
     char *actions = after(line, "Datapath actions: ");
+    const char *final_flow = after(line, "Final flow: ");
     uint32_t id;
     int table, n = 0;
 
@@ -383,9 +409,13 @@ parse_line(struct parser *p, char *line)
         t->is_normal = true;
         sset_add(&t->normal_bridges, p->bridge);
     } else if (after(line, "->") || after(line, ">>")) {
-        note_remark(t, line);
-    } else if (after(line, "bridge(\"")) {
-        ovs_scan(line, "bridge(\"%63[^\"]", p->bridge);
+        note_remark(p, line);
+    } else if (final_flow) {
+        note_final_flow(p, final_flow);
+    } else if (ovs_scan(line, "bridge(\"%63[^\"]", p->bridge)
+               && !p->first_bridge[0]) {
+        text_copy(p->first_bridge, p->bridge, sizeof p->first_bridge);
+        text_copy(t->bridge, p->bridge, sizeof t->bridge);
     }
     return true;
 }
@@ -400,7 +430,7 @@ trace_text_parse(const char *text, const struct frame *sent,
     char *save = NULL;
     bool ok = true;
 
-    *trace = (struct trace_text) { .outputs = NULL };
+    *trace = (struct trace_text) { .misled_frame = *sent };
     sset_init(&trace->normal_bridges);
     for (char *line = strtok_r(copy, "\n", &save); line && ok;
          line = strtok_r(NULL, "\n", &save)) {

@@ -56,6 +56,10 @@ struct trace_text {
     bool is_miss;               /* It is none: table 0 has no match. */
     bool is_normal;             /* It ran NORMAL... */
     bool is_misled;             /* ...which went by a MAC table or a bond. */
+
+    /* The same happened on the first bridge, whatever came after it. */
+    bool began_misled;
+    struct frame misled_frame;  /* As that bridge's flows had made it. */
 };
 
 void trace_text_parse(const char *text, const struct frame *sent,

@@ -107,6 +107,7 @@ make_question(const struct probe *probe, struct half_question *q,
     q->by_router = probe->by_router && q->from.router;
     q->own = pair->has_departure ? &pair->departure : NULL;
     q->peers = &pair->crossing;
+    q->flood = probe->floods ? &probe->sent : NULL;
     return true;
 }
 
@@ -125,7 +126,7 @@ finish(struct probe *probe, struct half *half)
         pair_note_news(pair);
     }
     probe->half = *half;
-    probe->is_second_try = false;
+    probe->is_second_try = probe->floods = false;
     pair_update(pair);
 
     if (probe->timer.is_running && !was_dropping) {
@@ -163,7 +164,7 @@ get_dump(const char *bridge)
     }
     if (time_msec() >= dump->valid_until) {
         dump->valid_until = LLONG_MAX;
-        vswitchd_call(take_dump, dump, "bridge/dump-flows", bridge, NULL);
+        vswitchd_call(take_dump, dump, "bridge/dump-flows", &bridge, 1);
     }
     return dump->valid_until == LLONG_MAX ? NULL : dump;
 }
@@ -227,8 +228,13 @@ take_trace(void *probe_, const char *text, const char *error)
         trace_text_parse(text, &probe->sent, &t);
         half_judge(&q, &ports, &t, &half, &d);
 
-        bool again = half.finding == FINDING_DROP
-                     && doubt_drop(probe, &q, &t, &half);
+        probe->floods = !q.flood && t.began_misled
+                        && (half.finding == FINDING_UNKNOWN
+                            || half.finding == FINDING_DROP);
+        probe->sent = t.misled_frame;
+
+        bool again = probe->floods || (half.finding == FINDING_DROP
+                                       && doubt_drop(probe, &q, &t, &half));
         trace_text_uninit(&t);
         if (again) {
             probe_schedule(probe, PROBE_URGENT, time_msec());
@@ -302,23 +308,29 @@ lose_switch(void)
 static void
 start(struct probe *probe)
 {
-    struct ds arguments[2] = { DS_EMPTY_INITIALIZER, DS_EMPTY_INITIALIZER };
     struct half_question q;
+    struct half_call call;
+    struct frame sent;
     struct half half;
     bool needs_switch = make_question(probe, &q, &half);
 
+    half_call_init(&call);
     if (needs_switch && why_away) {
         finish_without_switch(probe);
-    } else if (needs_switch
-               && half_ask(&q, &ports, arguments, &probe->sent, &half)) {
+    } else if (needs_switch && half_ask(&q, &ports, &call, &sent, &half)) {
+        const char *arguments[ARRAY_SIZE(call.arguments)];
+
+        for (size_t i = 0; i < call.n_arguments; i++) {
+            arguments[i] = ds_cstr(&call.arguments[i]);
+        }
         COVERAGE_INC(rules_trace);
-        vswitchd_call(take_trace, probe, "ofproto/trace",
-                      ds_cstr(&arguments[0]), ds_cstr(&arguments[1]));
+        probe->sent = sent;
+        vswitchd_call(take_trace, probe, call.command, arguments,
+                      call.n_arguments);
     } else {
         finish(probe, &half);
     }
-    ds_destroy(&arguments[0]);
-    ds_destroy(&arguments[1]);
+    half_call_uninit(&call);
 }
 
 static long long int
@@ -366,7 +378,7 @@ tracer_run(void)
     }
     if (are_ports_stale(now)) {
         if (vswitchd_connect()) {
-            vswitchd_call(take_ports, NULL, "dpif/show", NULL, NULL);
+            vswitchd_call(take_ports, NULL, "dpif/show", NULL, 0);
             return;
         }
         ports_read_at = now;

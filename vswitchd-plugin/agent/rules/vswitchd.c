@@ -33,20 +33,16 @@ vswitchd_connect(void)
     return rpc;
 }
 
-/* Fewer than VSWITCHD_MAX_CALLS must be open.  The arguments 'first' and
- * 'second' may be NULL. */
+/* Fewer than VSWITCHD_MAX_CALLS must be open. */
 void
 vswitchd_call(vswitchd_callback *callback, void *aux, const char *command,
-              const char *first, const char *second)
+              const char *const arguments[], size_t n)
 {
     struct json *params = json_array_create_empty();
 
     ovs_assert(rpc && n_calls < VSWITCHD_MAX_CALLS);
-    if (first) {
-        json_array_add(params, json_string_create(first));
-    }
-    if (second) {
-        json_array_add(params, json_string_create(second));
+    for (size_t i = 0; i < n; i++) {
+        json_array_add(params, json_string_create(arguments[i]));
     }
     calls[n_calls++] = (struct call) { callback, aux };
     jsonrpc_send(rpc, jsonrpc_create_request(command, params, NULL));

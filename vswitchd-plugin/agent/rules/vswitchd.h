@@ -16,6 +16,7 @@
  * vswitchd_wait() in each round. */
 
 #include <stdbool.h>
+#include <stddef.h>
 
 /* ovs-vswitchd answers so many in one round of its main loop. */
 #define VSWITCHD_MAX_CALLS 10
@@ -26,7 +27,7 @@ typedef void vswitchd_callback(void *aux, const char *answer,
 
 bool vswitchd_connect(void);
 void vswitchd_call(vswitchd_callback *, void *aux, const char *command,
-                   const char *first, const char *second);
+                   const char *const arguments[], size_t n);
 void vswitchd_cancel(const void *aux);
 int vswitchd_count_calls(void);
 bool vswitchd_run(void);
