@@ -283,6 +283,7 @@ dist_machines_DATA = \
 	utilities/machines/device_gateway.py \
 	utilities/machines/device_hca.py \
 	utilities/machines/device_load.py \
+	utilities/machines/device_rates.py \
 	utilities/machines/device_roce.py \
 	utilities/machines/fabric.py \
 	utilities/machines/guest.py \

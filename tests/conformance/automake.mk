@@ -218,6 +218,20 @@ tests_bench_nvme_load_SOURCES = \
 	tests/bench/nvme/stepped.c \
 	tests/support/vm-host.c
 
+# Its guests at a given rate, their array, and the rival.
+noinst_PROGRAMS += tests/bench/paced-array tests/bench/paced-guest \
+	tests/bench/paced-relay
+tests_bench_paced_array_LDADD = -lrdmacm -libverbs
+tests_bench_paced_array_SOURCES = tests/bench/paced/array.c
+tests_bench_paced_guest_CPPFLAGS = $(AM_CPPFLAGS)
+tests_bench_paced_guest_LDADD = tests/libvmdriver.la libpvrdma.la -lm
+tests_bench_paced_guest_SOURCES = \
+	tests/bench/paced/guest.c \
+	tests/bench/paced/paced.h \
+	tests/support/vm-kernel.c \
+	tests/support/vm-mad.c
+tests_bench_paced_relay_SOURCES = tests/bench/paced/relay.c
+
 # What goes express on path hca.
 check_PROGRAMS += tests/conformance/test-express
 TESTS += tests/conformance/test-express

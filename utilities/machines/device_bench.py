@@ -13,8 +13,8 @@ import time
 from pathlib import Path
 from typing import NamedTuple, Sequence
 
-from . import Failure, device_gateway, device_hca, device_load, device_roce
-from . import switch, usage
+from . import Failure, device_gateway, device_hca, device_load, device_rates
+from . import device_roce, switch, usage
 from .device_load import ON_ONE_HOST, PATHS, Load, Work
 
 DEFAULT_PATHS = ('memcpy', 'tcp')
@@ -184,13 +184,14 @@ def run_in_sandbox(bindir: Path, path: str) -> int:
     network = 'loopback' if path.startswith('hca=') else 'namespaces'
     with tempfile.TemporaryDirectory() as sysfs:
         env = {**os.environ, switch.INSIDE: path}
-        if path in ('hca', device_gateway.PATH):
+        if path in ('hca', device_gateway.PATH, device_rates.PATH):
             env.update(PVRDMA_SYSFS=sysfs, PVRDMA_FABRIC=sysfs + '/fabric')
         return subprocess.call(
             [str(bindir / 'pvrdma-sandbox'), '--hosts=2',
              f'--network={network}', *['--ethernet'] * (path == 'roce'),
-             *['--trust=vm-user'] * (path in WITH_TAPS), '--',
-             sys.executable, *sys.argv], env=env)
+             *['--bare'] * (path == device_rates.PATH),
+             *['--trust=vm-user'] * (path in (*WITH_TAPS, device_rates.PATH)),
+             '--', sys.executable, *sys.argv], env=env)
 
 
 def check_path(path: str, names: Sequence[str]) -> None:
@@ -207,7 +208,25 @@ def check_path(path: str, names: Sequence[str]) -> None:
                       'the devices, and "hca" alone takes a simulated one')
 
 
+def check_built(bindir: Path) -> None:
+    if not (bindir.parent / 'tests/bench/nvme-load').exists():
+        raise Failure('the simulated guests are only in a build tree; run '
+                      '"./quickstart build", and the pvrdma-bench of '
+                      '_build/gcc/utilities')
+
+
+def run_rates(bindir: Path, names: Sequence[str], n_rounds: int) -> int:
+    device_rates.parse(names)
+    check_built(bindir)
+    if not switch.is_inside():
+        return int(bool(run_in_sandbox(bindir, device_rates.PATH)))
+    device_rates.compare(bindir.parent / 'tests/bench', names, n_rounds)
+    return 0
+
+
 def run(bindir: Path, names: Sequence[str], n_rounds: int) -> int:
+    if any(map(device_rates.is_named, names)):
+        return run_rates(bindir, names, n_rounds)
     program = str(bindir.parent / 'tests/bench/nvme-load')
     paths = [one for one in PATHS if one in names] \
         + [name for name in names if name.startswith('hca=')]
@@ -221,10 +240,7 @@ def run(bindir: Path, names: Sequence[str], n_rounds: int) -> int:
     for path in paths:
         if path.startswith(('hca', *WITH_TAPS)):
             check_path(path, names)
-    if not os.path.exists(program):
-        raise Failure('the simulated guests are only in a build tree; run '
-                      '"./quickstart build", and the pvrdma-bench of '
-                      '_build/gcc/utilities')
+    check_built(bindir)
     if not switch.is_inside():
         print(ROW.format('path', 'work', 'devices', 'I/Os per s', 'CPU, us',
                          'ratio', 'calls', 'interrupts'), flush=True)

@@ -41,6 +41,14 @@ def read_threads(pid: int) -> dict[str, tuple[int, int]]:
     return threads
 
 
+def sum_threads(pids: Sequence[int]) -> tuple[int, int]:
+    """Returns the sums of read_threads().  No thread counts twice."""
+    threads = {name: counts for pid in pids
+               for name, counts in read_threads(pid).items()}
+    return (sum(ns for ns, _ in threads.values()),
+            sum(n for _, n in threads.values()))
+
+
 def find_worker(pid: int) -> int:
     """Returns the newest child of the pvrdma-vm 'pid', which runs the device.
     """

@@ -193,7 +193,8 @@ def test_others():
 def test_spoofing():
     """The bridge dvs0 has learned the peers' MACs on the wrong ports, and the
     way to another host leads through the bridge 'edge'."""
-    net.shell('h1', '''ovs-vsctl del-port nic -- add-br edge -- set Bridge edge \\
+    net.shell('h1', '''ovs-vsctl del-port nic -- add-br edge -- \\
+        set Bridge edge \\
         datapath_type=$(ovs-vsctl get Bridge dvs0 datapath_type) -- \\
         add-port edge nic -- add-port dvs0 out trunks=5,6 -- \\
         set Interface out type=patch options:peer=in -- add-port edge in -- \\
