@@ -40,7 +40,7 @@ post_send(const struct link_side *side, const struct queue_work *work,
     wr->opcode = work->step == QUEUE_FETCH ? IBV_WR_RDMA_READ
                  : work->step < QUEUE_RESPOND ? IBV_WR_RDMA_WRITE
                  : IBV_WR_SEND;
-    wr->send_flags = work->step == QUEUE_STORE ? 0 : IBV_SEND_SIGNALED;
+    wr->send_flags = work->is_silent ? 0 : IBV_SEND_SIGNALED;
     if (work->step == QUEUE_FETCH || work->step == QUEUE_STORE) {
         wr->wr.rdma.remote_addr = work->command->address;
         wr->wr.rdma.rkey = work->command->key;
@@ -382,8 +382,8 @@ link_open(struct link *link, const struct nvme_request *request)
         .pool = &link->portal->pool, .post = post, .wake = resume, .aux = link,
     };
     const struct ibv_qp_cap array_cap = {
-        .max_send_wr = depth, .max_recv_wr = depth, .max_send_sge = MAX_SGES,
-        .max_recv_sge = 1,
+        .max_send_wr = QUEUE_ARRAY_REQUESTS(depth), .max_recv_wr = depth,
+        .max_send_sge = MAX_SGES, .max_recv_sge = 1,
     };
     const struct ibv_qp_cap guest_cap = {
         .max_send_wr = QUEUE_GUEST_REQUESTS(depth),

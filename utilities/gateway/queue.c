@@ -32,6 +32,7 @@ struct io {
 
     bool is_fetching;
     uint8_t n_awaited;          /* Completions of the array's QP. */
+    uint32_t pass_number;       /* The queue's 'n_passed' after its PASS. */
     uint64_t posted_ns;         /* Of its last request to the guest. */
     uint8_t response[NVME_RESPONSE_SIZE];
 };
@@ -51,6 +52,8 @@ struct queue {
     uint32_t n_unanswered;      /* I/Os whose response is not posted. */
     uint32_t n_waiting;         /* Requests that the pool has yet to return. */
     uint32_t n_open_writes;
+    uint32_t n_passed;          /* Free-running... */
+    uint32_t n_retired;         /* ...and up to the last completed PASS. */
     bool is_quiescing;          /* Only Keep Alive is passed. */
 
     uint64_t leased_until_ns;   /* Commands may pass before this time. */
@@ -288,8 +291,15 @@ pass(struct queue *q, struct io *io)
                         io->size ? io->segment->key : 0);
     }
     q->n_open_writes += io->command.is_write;
-    io->n_awaited = 2;          /* The reply can precede the completion. */
+
+    /* An adapter may repeat a SEND until it completes.  The array ignores
+     * that, but the pages of inline data must still be registered. */
+    bool is_silent = !io->command.is_inline
+                     && q->n_passed - q->n_retired < QUEUE_MAX_SILENT;
+    io->pass_number = ++q->n_passed;
+    io->n_awaited = is_silent ? 1 : 2;  /* The reply can come first. */
     post_io(q, io, (struct queue_work) { .step = QUEUE_PASS,
+                                         .is_silent = is_silent,
                                          .message = command_data(q, io),
                                          .message_size = NVME_COMMAND_SIZE },
             io->command.is_inline);
@@ -388,7 +398,8 @@ respond_if_due(struct queue *q, struct io *io)
 
             q->facts.ana = ana ? ana : q->facts.ana;
         }
-        post_io(q, io, (struct queue_work) { .step = QUEUE_STORE }, true);
+        post_io(q, io, (struct queue_work) { .step = QUEUE_STORE,
+                                             .is_silent = true }, true);
     }
     post_io(q, io, (struct queue_work) { .step = QUEUE_RESPOND,
                                          .message = io->response,
@@ -457,6 +468,7 @@ queue_complete(struct queue *q, enum queue_step step, uint32_t index,
         q->is_probing = false;
         break;
     case QUEUE_PASS:
+        q->n_retired = q->ios[index].pass_number;
         respond_if_due(q, &q->ios[index]);
         break;
     case QUEUE_REPLY:

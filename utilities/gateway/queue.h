@@ -49,10 +49,15 @@
 #define QUEUE_LOST_NS (CM_LOST_MS * CLOCK_NS_PER_MS)
 
 /* For a queue of DEPTH commands: its receives on the guest's QP, and the
- * requests that this QP may have to hold.  The array's QP needs DEPTH of each.
- */
+ * requests that this QP may have to hold.  The array's QP needs DEPTH
+ * receives. */
 #define QUEUE_RECEIVES(DEPTH) MIN(DEPTH, 32)
 #define QUEUE_GUEST_REQUESTS(DEPTH) (4 * (DEPTH) + 1)
+
+/* A reply shows that its command has arrived, so a PASS needs no completion
+ * and no wake-up, except to empty the send queue.  So many may go without. */
+#define QUEUE_MAX_SILENT 16
+#define QUEUE_ARRAY_REQUESTS(DEPTH) ((DEPTH) + QUEUE_MAX_SILENT)
 
 /* The bytes of its 'capsules' and its 'messages'. */
 #define QUEUE_CAPSULES_SIZE(DEPTH) \
@@ -65,7 +70,7 @@ enum queue_step {
     QUEUE_CAPSULE,              /* A receive. */
     QUEUE_FETCH,                /* A READ, into the payload. */
     QUEUE_PROBE,                /* A WRITE of no bytes. */
-    QUEUE_STORE,                /* A WRITE of the payload; no completion. */
+    QUEUE_STORE,                /* A WRITE of the payload. */
     QUEUE_RESPOND,              /* An inline SEND. */
 
     /* On the array's. */
@@ -77,6 +82,7 @@ enum queue_step {
 struct queue_work {
     enum queue_step step;
     uint32_t index;             /* For queue_complete(). */
+    bool is_silent;             /* It has no completion if it succeeds. */
     uint8_t *message;
     uint32_t message_size;
     uint8_t *payload;           /* In 'segment'. */

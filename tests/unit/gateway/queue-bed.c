@@ -119,6 +119,8 @@ post(void *aux, const struct queue_work *work)
     fifo->items[fifo->tail++ % BED_RING].posted_ns = bed.now_ns;
     FUZZ_CHECK(fifo->tail - fifo->head <= (fifo == &bed.to_guest
                                            ? QUEUE_GUEST_REQUESTS(BED_DEPTH)
+                                           : fifo == &bed.to_array
+                                           ? QUEUE_ARRAY_REQUESTS(BED_DEPTH)
                                            : BED_DEPTH));
     if (work->step == QUEUE_PASS) {
         hold(work);
@@ -223,11 +225,20 @@ bed_run_guest(void)
     return complete(work, 0);
 }
 
-/* The array's QP acknowledges a capsule. */
+/* The array's QP acknowledges capsules, up to one that has a completion.  The
+ * silent ones keep their place in the send queue until then. */
 bool
 bed_run_array(void)
 {
-    return complete(take(&bed.to_array), 0);
+    struct bed_fifo *fifo = &bed.to_array;
+
+    for (unsigned int i = fifo->head; i != fifo->tail; i++) {
+        if (!fifo->items[i % BED_RING].work.is_silent) {
+            fifo->head = i;
+            return complete(take(fifo), 0);
+        }
+    }
+    return false;
 }
 
 void

@@ -68,6 +68,35 @@ test_gateway_passes_all_kinds(void)
     CU_ASSERT(!bed.violation && bed.n_responses == 4 && bed.n_stored == 1);
 }
 
+/* The bed checks that the send queue does not overflow, also while the array's
+ * QP completes nothing.  Inline data wait for their completion. */
+static void
+test_gateway_signals_few_commands(void)
+{
+    unsigned int n_signaled = 0;
+
+    bed_start();
+    for (int i = 0; i < 10 * (QUEUE_MAX_SILENT + 1); i++) {
+        send_keyed(READ, 1, 4096);
+        n_signaled += bed.to_array.head == bed.to_array.tail;
+        reply(0, 0, true);
+    }
+    CU_ASSERT(n_signaled == 10 && bed.n_responses == bed.n_sent);
+
+    for (int i = 0; i < 2 * QUEUE_ARRAY_REQUESTS(BED_DEPTH); i++) {
+        bed_send((const uint8_t[64]) { READ, 0, i, [39] = KEYED }, 64);
+        bed_reply(0, 0, false);
+        while (bed_run_guest()) {
+        }
+    }
+    CU_ASSERT_EQUAL(bed.to_array.tail - bed.to_array.head,
+                    QUEUE_ARRAY_REQUESTS(BED_DEPTH));
+
+    bed_start();
+    send_as(INLINE, WRITE, 1, 4096);
+    CU_ASSERT(bed.n_passed && bed.to_array.head == bed.to_array.tail);
+}
+
 static void
 test_gateway_gives_no_earlier_data(void)
 {
@@ -426,6 +455,7 @@ main(void)
 {
     CU_TestInfo tests[] = {
         { "all kinds", test_gateway_passes_all_kinds },
+        { "few signals", test_gateway_signals_few_commands },
         { "no earlier data", test_gateway_gives_no_earlier_data },
         { "a full pool", test_gateway_waits_for_its_pool },
         { "fused commands", test_gateway_keeps_fused_commands_together },
