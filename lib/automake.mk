@@ -213,6 +213,7 @@ libpvrdma_la_SOURCES = \
 	lib/progress/lane-stream.c \
 	lib/progress/lane-unknown.c \
 	lib/progress/progress.h \
+	lib/progress/spin-account.h \
 	lib/progress/volley.c \
 	lib/progress/waiter.c \
 	lib/progress/waiter.h \

@@ -273,6 +273,7 @@ background_main(void *device_)
     tools_hide_thread(true);
     device->thread_id = gettid();
     thread_sched_reset_nice();
+    thread_sched_shorten_slice();
     list_init(&ready);
     begin_control(device);
     while (!atomic_load(&device->stop)) {

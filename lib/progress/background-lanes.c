@@ -138,7 +138,8 @@ struct round {
     bool due;                   /* The rest of a message is due, for which we
                                  * had better sleep... */
     bool nap;                   /* ...for TRANSPORT_NAP_NS: see may_nap(). */
-    bool has_woken;             /* The program has got an event. */
+    bool has_woken;             /* The program has got an event... */
+    bool has_slow_handler;      /* ...after which it is often away. */
     bool more;                  /* A lane has work left. */
     bool has_asked;             /* See lane_needs_visit(). */
 };
@@ -176,7 +177,10 @@ serve_lane(struct lane *lane, struct round *round)
         }
         spin_unlock(&lane->lock);
     }
-    round->has_woken |= end_visit(lane) != 0;
+    if (end_visit(lane)) {
+        round->has_woken = true;
+        round->has_slow_handler |= !deferral_pays(&lane->deferral);
+    }
     round->ours = round->ours || !polled || lane->rung;
     round->work = round->work || work;
 }
@@ -209,8 +213,12 @@ run_round(struct device *device, struct watched_lanes *watched,
     }
     waiter_note_work(waiter);
     stream_set_wake(&device->streams);
-    if (round.has_woken && waiter_is_crowded(waiter, now_ns)) {
-        return round.more || round.due; /* The program needs the processor. */
+
+    /* The program needs this processor.  A thread that yields to a handler
+     * waits for a time slice, whereas a doorbell wakes one that sleeps. */
+    if ((round.has_woken && waiter_is_crowded(waiter, now_ns))
+        || (round.has_slow_handler && waiter_lost_lately(waiter, now_ns))) {
+        return round.more || round.due;
     }
     return round.ours;
 }

@@ -21,16 +21,19 @@
  * yields only delay a message, and may take a tenth of a poller's time. */
 #define ALONE_NS (10 * WAITER_YIELD_NS)
 
-#define MAX_MISTAKES 8
+#define MAX_TIMEOUTS 8
 
+static const struct spin_terms terms = {
+    .worth_ns = 80 * CLOCK_NS_PER_US, .limit_ns = WAITER_SPIN_NS,
+};
+
+/* Ends the spin of a thread that may block. */
 static void
-judge(struct waiter *waiter, bool was_mistake)
+settle(struct waiter *waiter, bool has_found_work)
 {
-    if (was_mistake) {
-        waiter->n_mistakes += waiter->n_mistakes < MAX_MISTAKES;
-    } else {
-        waiter->n_mistakes /= 2;
-    }
+    spin_account_end(&waiter->account, terms,
+                     waiter->asked_at_ns - waiter->silent_since_ns,
+                     has_found_work);
 }
 
 static bool
@@ -44,20 +47,21 @@ should_poller_sleep(struct waiter *waiter, uint64_t now_ns)
     }
     waiter->asked_at_ns = now_ns;
     return is_crowded && now_ns - waiter->silent_since_ns
-                         >= WAITER_SPIN_NS << waiter->n_mistakes;
+                         >= WAITER_SPIN_NS << waiter->n_timeouts;
 }
 
 static bool
 should_block(struct waiter *waiter, uint64_t now_ns)
 {
+    waiter->asked_at_ns = now_ns;
     if (!waiter->silent_since_ns) {
         waiter->silent_since_ns = now_ns;
-        return ++waiter->n_silences % (1U << waiter->n_mistakes);
+        return !spin_account_begin(&waiter->account, terms);
     }
-    if (now_ns - waiter->silent_since_ns < WAITER_SPIN_NS) {
+    if (now_ns - waiter->silent_since_ns < terms.limit_ns) {
         return false;
     }
-    judge(waiter, true);
+    settle(waiter, false);
     return true;
 }
 
@@ -79,7 +83,7 @@ void
 waiter_note_work(struct waiter *waiter)
 {
     if (waiter->silent_since_ns && !waiter->is_poller) {
-        judge(waiter, false);
+        settle(waiter, true);
     }
     waiter_stop(waiter);
 }
@@ -96,12 +100,8 @@ waiter_note_yield(struct waiter *waiter, uint64_t start_ns, uint64_t end_ns)
     } else if (end_ns - start_ns < WAITER_YIELD_NS && waiter->is_poller) {
         waiter->alone_until_ns = end_ns + ALONE_NS;
     }
-
-    /* A sleep would have been better, even if work has come by now. */
-    if (end_ns - start_ns >= WAITER_SPIN_NS && waiter->silent_since_ns
-        && !waiter->is_poller) {
-        judge(waiter, true);
-        waiter_stop(waiter);
+    if (!waiter->is_poller) {
+        waiter->asked_at_ns = end_ns;
     }
 }
 
@@ -109,7 +109,9 @@ waiter_note_yield(struct waiter *waiter, uint64_t start_ns, uint64_t end_ns)
 void
 waiter_note_doze(struct waiter *waiter, bool timed_out)
 {
-    judge(waiter, timed_out);
+    waiter->n_timeouts = !timed_out ? waiter->n_timeouts / 2
+                         : waiter->n_timeouts
+                           + (waiter->n_timeouts < MAX_TIMEOUTS);
 }
 
 void

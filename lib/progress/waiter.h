@@ -20,9 +20,8 @@
  * (*) A poller goes on yielding, because its program may wait for something
  * that would not wake it.  It yields rarely while its yields return at once.
  *
- * Each kind of thread backs off from its own mistake.  After a spin that finds
- * nothing, a thread that may block spins half as often.  After a sleep that
- * times out, a poller spins twice as long.
+ * A thread that may block spins only while that pays (spin-account.h).  After
+ * a sleep that times out, a poller spins twice as long.
  *
  * Place: ibv_poll_cq(), ibv_get_cq_event(), event loops and the progress
  * thread.  Each sleeps in its own way.
@@ -33,6 +32,7 @@
 #include <stdint.h>
 
 #include "base/clock.h"
+#include "progress/spin-account.h"
 
 #define WAITER_YIELD_NS (2 * CLOCK_NS_PER_US)
 #define WAITER_SPIN_NS (50 * CLOCK_NS_PER_US)
@@ -42,10 +42,10 @@ enum waiter_step { WAITER_SPIN, WAITER_YIELD, WAITER_SLEEP };
 /* All zeros is a new waiter of a thread that may block. */
 struct waiter {
     bool is_poller;             /* Immutable. */
-    uint8_t n_mistakes;         /* The exponent of the back-off. */
-    uint32_t n_silences;        /* Free-running. */
+    uint8_t n_timeouts;         /* A poller's: the exponent of its spin. */
+    struct spin_account account;        /* Of a thread that may block. */
     uint64_t silent_since_ns;   /* When the silence began; 0: there is none. */
-    uint64_t asked_at_ns;       /* The last waiter_decide(). */
+    uint64_t asked_at_ns;       /* The last decision, or the end of a yield. */
     uint64_t lost_at_ns;        /* The end of the last slow yield. */
     uint64_t crowded_until_ns;  /* The processor is crowded until then. */
     uint64_t alone_until_ns;    /* A poller does not yield until then. */
@@ -61,6 +61,13 @@ static inline bool
 waiter_is_crowded(const struct waiter *waiter, uint64_t now_ns)
 {
     return now_ns < waiter->crowded_until_ns;
+}
+
+/* Has a yield been slow in the last second? */
+static inline bool
+waiter_lost_lately(const struct waiter *waiter, uint64_t now_ns)
+{
+    return now_ns < waiter->lost_at_ns + CLOCK_NS_PER_S;
 }
 
 /* Ends the silence without a verdict on the spin. */

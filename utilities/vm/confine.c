@@ -270,7 +270,8 @@ confine_calls(scmp_filter_ctx filter, bool hca)
     }
 
     /* These could name another process.  The threads of this one keep what
-     * they inherit from the operator. */
+     * they inherit from the operator, and so need not read it. */
+    add(filter, SCMP_ACT_ERRNO(EPERM), "sched_getattr", 0, NULL);
     add(filter, SCMP_ACT_ERRNO(EPERM), "sched_setaffinity", 0, NULL);
     add(filter, SCMP_ACT_ERRNO(EPERM), "sched_setscheduler", 0, NULL);
     add(filter, SCMP_ACT_ERRNO(EPERM), "setpriority", 0, NULL);

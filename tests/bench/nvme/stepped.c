@@ -73,7 +73,7 @@ step(struct vm_device *dev, uint64_t tick_ns)
     }
     bool work = poller_run_round(&dev->poller, true);
     if (tick_ns) {
-        poller_tick_cqs(&dev->poller, tick_ns);
+        poller_tick_cqs(&dev->poller, tick_ns, false);
     }
     for (size_t i = 1; i < core->n_lanes; i++) {
         n_heard += core->lanes[i]->n_heard;

@@ -388,7 +388,10 @@ test_loop_gathers_replies(void)
 }
 
 /* Prompt calls must give the loop its lane again.  Returns false on a
- * processor that is too slow to make them, as an emulated one is. */
+ * processor that is too slow to make them, as an emulated one is.
+ *
+ * The sender takes its own ACKs.  If its progress thread is late with that,
+ * the send queue fills, and send_to() makes the loop absent each time. */
 static bool
 win_lane_back(void)
 {
@@ -398,6 +401,7 @@ win_lane_back(void)
     for (int i = 0; !lane_is_of_loop(get_lane())
                     && n_late < N_TRIES + i / 10; i++) {
         CU_ASSERT_FATAL(i < 1000 * N_TRIES);
+        ibv_poll_cq(ends[0].cq, 1, &(struct ibv_wc) { 0 });
         send_to(1, 0);
         n_late += clock_now_ns() - left_ns > DEFERRAL_PROMPT_NS;
         CU_ASSERT_FATAL(wait_for(LONG_MS, NULL) == 1);

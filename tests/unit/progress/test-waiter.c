@@ -4,6 +4,8 @@
 
 /* The policy of waiting, on a simulated clock. */
 
+#include <stdlib.h>
+
 #include "progress/waiter.h"
 #include "unit/test-core.h"
 
@@ -133,6 +135,36 @@ test_waiter_rare_losses_end_the_spinning(void)
     CU_ASSERT(n_losses < 20);
 }
 
+/* Whatever the gaps are, spinning costs no more than what it finds is worth,
+ * and the tries.  It goes on where most gaps are short. */
+static void
+test_waiter_account_bounds_the_cost(void)
+{
+    const struct spin_terms terms = { 40 * US, 100 * US };
+    const uint64_t n_silences = 100000;
+    unsigned int seed = 1;
+
+    for (uint64_t mean_us = 5; mean_us < 2000; mean_us *= 2) {
+        struct spin_account account = { 0 };
+        uint64_t spun_ns = 0, n_found = 0;
+
+        for (uint64_t i = 0; i < n_silences; i++) {
+            uint64_t gap_ns = rand_r(&seed) % (2 * mean_us) * US;
+            bool finds = gap_ns <= terms.limit_ns;
+            uint64_t ns = finds ? gap_ns : terms.limit_ns;
+
+            if (spin_account_begin(&account, terms)) {
+                spin_account_end(&account, terms, ns, finds);
+                spun_ns += ns;
+                n_found += finds;
+            }
+        }
+        CU_ASSERT(spun_ns <= n_found * terms.worth_ns + terms.limit_ns
+                  + n_silences * terms.limit_ns / SPIN_SKIPS_PER_TRY);
+        CU_ASSERT(mean_us > 20 || n_found > n_silences * 99 / 100);
+    }
+}
+
 void
 test_add_waiter(void)
 {
@@ -142,5 +174,6 @@ test_add_waiter(void)
     CU_ADD_TEST(suite, test_waiter_lone_poller_yields_rarely);
     CU_ADD_TEST(suite, test_waiter_computing_poller_keeps_its_processor);
     CU_ADD_TEST(suite, test_waiter_spins_while_that_pays);
+    CU_ADD_TEST(suite, test_waiter_account_bounds_the_cost);
     CU_ADD_TEST(suite, test_waiter_rare_losses_end_the_spinning);
 }

@@ -14,70 +14,136 @@
 #define US CLOCK_NS_PER_US
 #define MS CLOCK_NS_PER_MS
 #define MAX_PAUSE (2 * MS)
-#define START (1000 * MS)
 
-/* Gives 'pace' work 'n' times, 'gap_ns' apart.  Returns the last time. */
-static uint64_t
-work(struct pace *pace, uint64_t now_ns, int n, uint64_t gap_ns)
+/* A poller, which does what its pace says. */
+struct played {
+    struct pace pace;
+    uint64_t now_ns;
+    uint64_t spun_ns;
+    unsigned int n_pauses, n_sleeps;
+};
+
+static struct played
+start(bool is_polled)
 {
-    for (int i = 0; i < n; i++) {
-        now_ns += gap_ns;
-        pace_note_work(pace, now_ns);
+    struct played p = { .now_ns = 1000 * MS };
+
+    pace_init(&p.pace, is_polled);
+    return p;
+}
+
+/* Waits for what 'look' tells of, which happens after 'ns'. */
+static void
+await(struct played *p, uint64_t ns, struct pace_look look)
+{
+    const uint64_t due_ns = p->now_ns + ns;
+
+    while (p->now_ns < due_ns) {
+        uint64_t pause_ns = pace_pause(&p->pace, MAX_PAUSE);
+
+        if (pace_should_sleep(&p->pace, MAX_PAUSE)) {
+            pace_note_sleep(&p->pace, p->now_ns, due_ns);
+            p->now_ns = due_ns;
+            p->n_sleeps++;
+        } else {
+            p->now_ns += pause_ns ? pause_ns : US;
+            p->spun_ns += pause_ns ? 0 : US;
+            p->n_pauses += pause_ns != 0;
+        }
+        if (p->now_ns < due_ns) {
+            pace_note_look(&p->pace,
+                           &(struct pace_look) { .now_ns = p->now_ns });
+        }
     }
-    return now_ns;
+    look.now_ns = p->now_ns;
+    pace_note_look(&p->pace, &look);
+}
+
+/* Counts anew, for 1,000 rounds of 'depth' I/Os, after as many to settle. */
+static void
+do_io(struct played *p, uint64_t think_us, uint64_t disk_us, uint32_t depth)
+{
+    for (int i = 0; i < 2000; i++) {
+        if (i == 1000) {
+            p->spun_ns = p->n_pauses = p->n_sleeps = 0;
+        }
+        await(p, think_us * US, (struct pace_look) { .has_sent = true });
+        await(p, disk_us * US, (struct pace_look) { .n_answers = depth });
+    }
 }
 
 static void
 test_pace_pauses_grow_with_silence(void)
 {
-    struct pace pace = { .heard_ns = 0 };
-    uint64_t now_ns = work(&pace, START, 1, 0);
+    struct played p = start(false);
+    const uint64_t start_ns = p.now_ns;
 
-    CU_ASSERT_EQUAL(pace_pause(&pace, now_ns, MAX_PAUSE), 50 * US);
-    CU_ASSERT_EQUAL(pace_pause(&pace, now_ns + 8 * MS, MAX_PAUSE), 1 * MS);
-    CU_ASSERT_EQUAL(pace_pause(&pace, now_ns + 900 * MS, MAX_PAUSE), 2 * MS);
+    await(&p, 0, (struct pace_look) { .is_woken = true });
+    CU_ASSERT_EQUAL(pace_pause(&p.pace, MAX_PAUSE), 50 * US);
+    pace_note_look(&p.pace, &(struct pace_look) { start_ns + 8 * MS });
+    CU_ASSERT_EQUAL(pace_pause(&p.pace, MAX_PAUSE), 1 * MS);
+    pace_note_look(&p.pace, &(struct pace_look) { start_ns + 900 * MS });
+    CU_ASSERT_EQUAL(pace_pause(&p.pace, MAX_PAUSE), 2 * MS);
 }
 
+/* One poller goes through all loads, so it also has to follow each change. */
 static void
-test_pace_spins_while_it_pays(void)
+test_pace_cost_follows_the_load(void)
 {
-    struct pace pace = { .heard_ns = 0 };
-    uint64_t now_ns = work(&pace, START, 3, 100 * US);
+    struct played p = start(false);
 
-    CU_ASSERT_EQUAL(pace_pause(&pace, now_ns + 100 * US, MAX_PAUSE), 0);
-    CU_ASSERT(pace_pause(&pace, now_ns + PACE_MAX_SPIN_NS, MAX_PAUSE) > 0);
+    do_io(&p, 10, 20, 1);
+    CU_ASSERT(!p.n_pauses && !p.n_sleeps);
+    do_io(&p, 400, 130, 1);
+    CU_ASSERT(p.spun_ns < 5 * MS && p.n_pauses <= 4000 && !p.n_sleeps);
+    do_io(&p, 100, 100, 16);
+    CU_ASSERT(!p.n_pauses && !p.n_sleeps);
+    do_io(&p, 5000, 130, 1);
+    CU_ASSERT(p.spun_ns < 5 * MS && p.n_pauses <= 1000 && p.n_sleeps == 1000);
 
-    now_ns = work(&pace, now_ns, 20, 5 * MS);
-    CU_ASSERT(pace_pause(&pace, now_ns + 1 * US, MAX_PAUSE) > 0);
+    /* With a slow disk, it spins only for the next send. */
+    do_io(&p, 10, 500, 1);
+    CU_ASSERT(p.spun_ns >= 10 * MS && p.spun_ns < 13 * MS);
+
+    p = start(true);
+    do_io(&p, 300, 300, 1);
+    CU_ASSERT(!p.n_pauses && !p.n_sleeps);
+}
+
+/* Moving data is no spinning in vain. */
+static void
+test_pace_spins_during_a_transfer(void)
+{
+    struct played p = start(false);
+
+    await(&p, US, (struct pace_look) { .has_sent = true });
+    for (int i = 0; i < 100; i++) {
+        pace_note_look(&p.pace, &(struct pace_look) { p.now_ns += 100 * US,
+                                                      .has_traffic = true });
+    }
+    CU_ASSERT(p.pace.is_spinning);
 }
 
 static void
 test_pace_yields_a_crowded_host(void)
 {
-    struct pace pace = { .heard_ns = 0 };
-    uint64_t now_ns = work(&pace, START, 3, 100 * US);
+    const struct pace_look stalled = { .has_sent = true, .lost_ns = 3 * MS };
+    struct played p = start(true);
+    int n_losses = 0;
 
-    pace_note_loss(&pace, now_ns, 20 * US);
-    CU_ASSERT_EQUAL(pace_pause(&pace, now_ns, MAX_PAUSE), 0);
+    do_io(&p, 10, 20, 1);
+    await(&p, US, (struct pace_look) { .has_sent = true });
+    p.now_ns += 300 * MS;
+    await(&p, 0, (struct pace_look) { .has_sent = true, .lost_ns = 300 * MS });
+    CU_ASSERT(p.pace.is_spinning);
 
-    /* A tenth of the time, and once a long stop. */
-    for (int i = 0; i < 100; i++) {
-        uint64_t lost_ns = i == 50 ? 300 * MS : 2 * MS;
-
-        pace_note_loss(&pace, now_ns += lost_ns, lost_ns);
-        now_ns = work(&pace, now_ns, 180, 100 * US);
-        CU_ASSERT_EQUAL(pace_pause(&pace, now_ns, MAX_PAUSE), 0);
+    /* The guest sends only when it has got the poller's processor. */
+    for (int i = 0; i < 10000; i++) {
+        n_losses += p.pace.is_spinning;
+        p.now_ns += stalled.lost_ns;
+        await(&p, 0, stalled);
     }
-
-    /* Half of the time. */
-    for (int i = 0; i < 12; i++) {
-        now_ns = work(&pace, now_ns, 20, 100 * US);
-        pace_note_loss(&pace, now_ns += 2 * MS, 2 * MS);
-    }
-    now_ns = work(&pace, now_ns, 1000, 100 * US);
-    CU_ASSERT_EQUAL(pace_pause(&pace, now_ns, MAX_PAUSE), 50 * US);
-    now_ns = work(&pace, now_ns, 2000, 100 * US);
-    CU_ASSERT_EQUAL(pace_pause(&pace, now_ns, MAX_PAUSE), 0);
+    CU_ASSERT(n_losses < 10000 / 256);
 }
 
 /* Plays a guest that keeps 'depth' requests under way, for 'n' rounds.
@@ -147,26 +213,30 @@ test_pace_settings(void)
 static void
 test_pace_sleeps_unless_woken_in_vain(void)
 {
-    const uint64_t ms = CLOCK_NS_PER_MS;
-    struct pace pace = { .heard_ns = 0 };
-    uint64_t now = 1000 * ms;
+    struct played p = start(false);
+    struct pace *pace = &p.pace;
     int n_sleeps = 0;
 
-    pace_note_work(&pace, now);
-    CU_ASSERT(!pace_should_sleep(&pace, now + 3 * ms, 2 * ms));
-    CU_ASSERT(pace_should_sleep(&pace, now + 4 * ms, 2 * ms));
-    CU_ASSERT(!pace_should_sleep(&pace, now + 1000 * ms, ms / 10));
+    do_io(&p, 400, 130, 1);
+    pace_note_look(pace, &(struct pace_look) { p.now_ns + 3 * MS });
+    CU_ASSERT(!pace_should_sleep(pace, MAX_PAUSE));
+    pace_note_look(pace, &(struct pace_look) { p.now_ns += 4 * MS });
+    CU_ASSERT(pace_should_sleep(pace, MAX_PAUSE));
+    CU_ASSERT(!pace_should_sleep(pace, MS / 10));
 
     /* A program polls an empty CQ for ten seconds. */
-    for (; now < 11000 * ms; now += ms) {
-        if (pace_should_sleep(&pace, now, 2 * ms)) {
-            pace_note_sleep(&pace, now, now);
+    do_io(&p, 5000, 130, 1);
+    for (int i = 0; i < 10000; i++) {
+        pace_note_look(pace, &(struct pace_look) { p.now_ns += MS });
+        if (pace_should_sleep(pace, MAX_PAUSE)) {
+            pace_note_sleep(pace, p.now_ns, p.now_ns);
             n_sleeps++;
         }
     }
     CU_ASSERT(n_sleeps >= 10 && n_sleeps <= 20);
-    pace_note_sleep(&pace, now, now + 100 * ms);
-    CU_ASSERT(pace_should_sleep(&pace, now + 104 * ms, 2 * ms));
+    pace_note_sleep(pace, p.now_ns, p.now_ns + 100 * MS);
+    pace_note_look(pace, &(struct pace_look) { p.now_ns + 104 * MS });
+    CU_ASSERT(pace_should_sleep(pace, MAX_PAUSE));
 }
 
 int
@@ -178,7 +248,8 @@ main(void)
 
     CU_pSuite suite = CU_add_suite("pace", NULL, NULL);
     CU_ADD_TEST(suite, test_pace_pauses_grow_with_silence);
-    CU_ADD_TEST(suite, test_pace_spins_while_it_pays);
+    CU_ADD_TEST(suite, test_pace_cost_follows_the_load);
+    CU_ADD_TEST(suite, test_pace_spins_during_a_transfer);
     CU_ADD_TEST(suite, test_pace_yields_a_crowded_host);
     CU_ADD_TEST(suite, test_pace_sleeps_unless_woken_in_vain);
     CU_ADD_TEST(suite, test_pace_batches_follow_the_depth);

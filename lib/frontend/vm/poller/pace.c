@@ -3,88 +3,133 @@
  */
 #include "frontend/vm/poller/pace.h"
 
+#include <sys/param.h>
+
 #define SILENCE_PER_PAUSE 8
+#define PAUSES_PER_SEND 3
+#define STEPS_PER_GAP 8
+#define MAX_USUAL_NS (200 * CLOCK_NS_PER_US)
 
-/* Losses may take this share of the time in which spinning is allowed, and
- * this much more.  No single one exhausts that. */
-#define TIME_PER_DEBT 4
-#define MAX_DEBT_NS (10 * CLOCK_NS_PER_MS)
+/* From this median time between sends on, a sleep is cheaper than pauses. */
+#define RARE_NS (4 * MAX_USUAL_NS)
 
-/* Trying to spin on a crowded host costs this share of the time. */
-#define TIME_PER_LOSS 64
-#define MAX_CROWDED_NS (250 * CLOCK_NS_PER_MS)
+/* Pauses for so long cost as much as the second sleep that they may save. */
+#define ANSWER_NS (5 * PACE_ANSWER_PAUSE_NS)
 
-#define SLEEP_AFTER_NS (SILENCE_PER_PAUSE * PACE_SLEEP_NS)
+#define LONG_SILENCE_NS (SILENCE_PER_PAUSE * PACE_SLEEP_NS)
 #define MAX_VAIN_SLEEPS 8
 
-static uint64_t
-least(uint64_t a, uint64_t b)
+/* A missed event costs a wake-up or two, and half a pause. */
+static const struct spin_terms for_kernel = {
+    .worth_ns = 60 * CLOCK_NS_PER_US, .limit_ns = 120 * CLOCK_NS_PER_US,
+};
+static const struct spin_terms for_programs = {
+    .worth_ns = 500 * CLOCK_NS_PER_US, .limit_ns = 500 * CLOCK_NS_PER_US,
+};
+
+/* About what a whole I/O costs without spinning. */
+static const struct spin_terms for_throughout = {
+    .worth_ns = 80 * CLOCK_NS_PER_US, .limit_ns = 500 * CLOCK_NS_PER_US,
+};
+
+/* Makes 'pace' that of a device which has been silent for long. */
+void
+pace_init(struct pace *pace, bool is_polled)
 {
-    return a < b ? a : b;
+    *pace = (struct pace) {
+        .is_polled = is_polled, .terms = is_polled ? for_programs : for_kernel,
+        .gap_ns = PACE_MIN_PAUSE_NS,
+    };
+}
+
+/* A step toward each gap finds the median, which no stall moves much. */
+static void
+note_send(struct pace *pace, uint64_t now_ns)
+{
+    uint64_t step_ns = pace->gap_ns / STEPS_PER_GAP;
+
+    pace->gap_ns = now_ns - pace->sent_ns < pace->gap_ns
+                   ? MAX(pace->gap_ns - step_ns, PACE_MIN_PAUSE_NS)
+                   : MIN(pace->gap_ns + step_ns, 2 * RARE_NS);
+    pace->sent_ns = now_ns;
+}
+
+/* Ends the spin, if it has found 'n' events or is too long. */
+static void
+judge_spin(struct pace *pace, const struct pace_look *look, uint32_t n)
+{
+    uint32_t limit_ns = spin_account_pays(&pace->throughout)
+                        ? for_throughout.limit_ns : pace->terms.limit_ns;
+    uint64_t ns = look->now_ns - pace->look_ns;
+    uint64_t lost_ns = MIN(look->lost_ns, ns);
+
+    pace->spent_ns += (n || look->has_traffic ? 0 : ns - lost_ns)
+                      + (pace->is_polled ? lost_ns : 0);
+    if (n || pace->spent_ns >= limit_ns) {
+        spin_account_end(&pace->after[pace->event], pace->terms,
+                         pace->spent_ns, n);
+        pace->is_spinning = false;
+    }
 }
 
 void
-pace_note_work(struct pace *pace, uint64_t now_ns)
+pace_note_look(struct pace *pace, const struct pace_look *look)
 {
-    uint64_t gap_ns = now_ns - pace->work_ns;
+    uint32_t n = look->n_answers + look->has_sent;
 
-    if (gap_ns > PACE_MAX_SPIN_NS) {
-        pace->spin_ns /= 2;
-    } else if (2 * gap_ns > pace->spin_ns) {
-        pace->spin_ns = least(2 * gap_ns + PACE_MIN_PAUSE_NS,
-                              PACE_MAX_SPIN_NS);
+    spin_account_end(&pace->throughout, for_throughout,
+                     look->now_ns - pace->look_ns, look->n_answers);
+    if (pace->is_spinning) {
+        judge_spin(pace, look, n);
     }
-    pace->heard_ns = pace->work_ns = now_ns;
-    pace->n_vain_sleeps = 0;
-}
-
-/* The thread was without a processor for 'lost_ns' while it spun. */
-void
-pace_note_loss(struct pace *pace, uint64_t now_ns, uint64_t lost_ns)
-{
-    const uint64_t credit_ns = TIME_PER_DEBT * MAX_DEBT_NS;
-
-    if (lost_ns < PACE_STALL_NS) {
-        return;
+    if (n) {
+        pace->event = look->has_sent ? PACE_SEND : PACE_ANSWER;
+        pace->is_spinning = spin_account_pays(&pace->throughout)
+                            || spin_account_begin(&pace->after[pace->event],
+                                                  pace->terms);
+        pace->spent_ns = pace->n_vain_sleeps = 0;
     }
-    if (pace->repaid_ns + lost_ns < now_ns) {
-        pace->repaid_ns = now_ns - lost_ns;
+    if (look->has_sent) {
+        note_send(pace, look->now_ns);
     }
-    pace->repaid_ns += lost_ns
-                       + (TIME_PER_DEBT - 1) * least(lost_ns, MAX_DEBT_NS / 2);
-    if (pace->repaid_ns >= now_ns + credit_ns) {
-        pace->crowded_ns = now_ns + least(TIME_PER_LOSS * lost_ns,
-                                          MAX_CROWDED_NS);
-        pace->repaid_ns = pace->crowded_ns + credit_ns;
+    if (n || look->is_woken) {
+        pace->heard_ns = look->now_ns;
     }
+    pace->look_ns = look->now_ns;
 }
 
 /* Returns how long to pause, at most 'max_ns', or 0 to spin. */
 uint64_t
-pace_pause(const struct pace *pace, uint64_t now_ns, uint64_t max_ns)
+pace_pause(const struct pace *pace, uint64_t max_ns)
 {
-    uint64_t pause_ns = (now_ns - pace->heard_ns) / SILENCE_PER_PAUSE;
+    uint64_t usual_ns = pace->gap_ns >= RARE_NS && pace->event == PACE_SEND
+                        ? PACE_ANSWER_PAUSE_NS
+                        : MIN(pace->gap_ns / PAUSES_PER_SEND, MAX_USUAL_NS);
+    uint64_t share_ns = (pace->look_ns - pace->heard_ns) / SILENCE_PER_PAUSE;
+    uint64_t ns = MAX(MAX(usual_ns, share_ns), PACE_MIN_PAUSE_NS);
 
-    if (now_ns - pace->work_ns < pace->spin_ns && now_ns >= pace->crowded_ns) {
-        return 0;
-    }
-    return least(pause_ns > PACE_MIN_PAUSE_NS ? pause_ns : PACE_MIN_PAUSE_NS,
-                 max_ns);
+    return pace->is_spinning ? 0 : MIN(ns, max_ns);
 }
 
-/* Should the thread sleep instead of a pause of at most 'max_ns'? */
+/* Should the thread sleep instead of a pause of at most 'max_ns'?  After a
+ * send it waits a while for the answer, at which the guest would wake it. */
 bool
-pace_should_sleep(const struct pace *pace, uint64_t now_ns, uint64_t max_ns)
+pace_should_sleep(const struct pace *pace, uint64_t max_ns)
 {
-    return max_ns >= PACE_SLEEP_NS
-           && now_ns - pace->heard_ns >= SLEEP_AFTER_NS << pace->n_vain_sleeps;
+    uint64_t after_ns = pace->n_vain_sleeps || pace->gap_ns < RARE_NS
+                        ? LONG_SILENCE_NS << pace->n_vain_sleeps
+                        : pace->event == PACE_SEND ? ANSWER_NS
+                        : 0;
+
+    return !pace->is_spinning && max_ns >= PACE_SLEEP_NS
+           && pace->look_ns - pace->heard_ns >= after_ns;
 }
 
 /* The thread has slept from 'start_ns' until now. */
 void
 pace_note_sleep(struct pace *pace, uint64_t start_ns, uint64_t now_ns)
 {
-    pace->n_vain_sleeps = now_ns - start_ns >= SLEEP_AFTER_NS ? 0
-                          : least(pace->n_vain_sleeps + 1, MAX_VAIN_SLEEPS);
+    pace->n_vain_sleeps = now_ns - start_ns >= LONG_SILENCE_NS ? 0
+                          : MIN(pace->n_vain_sleeps + 1, MAX_VAIN_SLEEPS);
     pace->heard_ns = now_ns;
 }

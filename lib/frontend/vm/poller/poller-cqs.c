@@ -14,12 +14,14 @@
  *   - the kernel when a batch of receives is full (batch.h), at once of rarer
  *     completions, and otherwise when the next is overdue.  None of this
  *     applies while the kernel has yet to take what it was notified of, which
- *     it does until the ring is empty;
+ *     it does until the ring is empty.  No batch waits while the poller
+ *     rests;
  *   - of all that is left, when no completion has come for QUIET_NS.  Only a
  *     program is then notified of completions that it has taken.
  *
  * A CQ is "busy" from a completion until that last rule has been applied.  The
- * poller looks at no others. */
+ * poller looks at no others.  Before a sleep it is enough that the kernel has
+ * taken all. */
 
 #include "base/clock.h"
 #include "frontend/vm/vm-private.h"
@@ -52,8 +54,12 @@ mark_busy(struct vm_cq *cq)
 
     cq->watch.busy = true;
     atomic_fetch_or(&poller->new_cqs[handle / 64], UINT64_C(1) << handle % 64);
+
+    /* Store, then load: pairs with the reverse order in the poller. */
     atomic_store(&poller->any_new_cqs, true);
-    poller_wake(poller);
+    if (!atomic_load(&poller->is_back_soon)) {
+        poller_wake(poller);
+    }
 }
 
 static bool
@@ -62,8 +68,10 @@ is_due_to_kernel(struct vm_cq *cq, const struct wc *wc)
     struct poller_cq *watch = &cq->watch;
     bool is_usual = !wc->status
                     && (wc->opcode == WC_SEND || wc->opcode == WC_RECV);
+    bool is_receive = wc->opcode == WC_RECV;
 
-    return (!is_usual || batch_add(&watch->batch, wc->opcode == WC_RECV)
+    return (!is_usual || batch_add(&watch->batch, is_receive)
+            || (is_receive && atomic_load(&cq->up.dev->poller.is_resting))
             || watch->n_pushed - watch->n_notified > 2 * BATCH_MAX)
            && has_caught_up(watch, vm_ring_count(&cq->ring, false));
 }
@@ -72,8 +80,15 @@ is_due_to_kernel(struct vm_cq *cq, const struct wc *wc)
 void
 poller_note_push(struct vm_cq *cq, const struct wc *wc)
 {
+    struct vm_poller *poller = &cq->up.dev->poller;
     struct poller_cq *watch = &cq->watch;
 
+    if (cq->up.context || wc->opcode != WC_SEND) {
+        count_loosely(&poller->n_answers);
+        if (PV_UNLIKELY(atomic_load(&poller->wants_answer))) {
+            poller_wake(poller);
+        }
+    }
     watch->n_pushed++;
     if (cq->up.context ? watch->armed : is_due_to_kernel(cq, wc)) {
         mark_notified(watch, false);
@@ -150,14 +165,18 @@ poller_serve_cqs(struct vm_poller *poller, bool work)
             cq_serve(cq->core, &pass);
         }
     }
+    poller->has_traffic |= pass.busy;
 }
 
 /* Ends interrupt_gather().  If an interrupt is due, the kernel's other CQs
- * share it.  Their batches have not filled, and so count as timed out. */
+ * share it.  Their batches have not filled, and so count as timed out.  So
+ * do those of a poller that rests. */
 void
 poller_interrupt(struct vm_poller *poller)
 {
-    for (uint32_t i = 0; interrupt_is_owed() && i < poller->n_busy_cqs; i++) {
+    bool is_due = interrupt_is_owed() || atomic_load(&poller->is_resting);
+
+    for (uint32_t i = 0; is_due && i < poller->n_busy_cqs; i++) {
         struct vm_cq *cq = busy_cq(poller, i);
 
         if (cq && !cq->up.context) {
@@ -190,10 +209,10 @@ poller_leave_cqs(struct vm_poller *poller)
     }
 }
 
-/* Applies the rules that take time to 'cq'.  Sets '*work' if there were
- * completions.  Returns true if it stays busy. */
+/* Applies the rules that take time to 'cq'.  Returns true if it stays busy.
+ */
 static bool
-tick_cq(struct vm_cq *cq, uint64_t now_ns, bool *work)
+tick_cq(struct vm_cq *cq, uint64_t now_ns, bool would_sleep)
 {
     struct poller_cq *watch = &cq->watch;
     bool program = cq->up.context;
@@ -205,13 +224,13 @@ tick_cq(struct vm_cq *cq, uint64_t now_ns, bool *work)
         watch->gap_ns = (7 * watch->gap_ns
                          + (gap_ns < QUIET_NS ? gap_ns : QUIET_NS)) / 8;
         watch->pushed_ns = now_ns;
-        *work = true;
     }
     uint32_t n_left = vm_ring_count(&cq->ring, false);
     uint32_t n_taken = watch->n_pushed - n_left;
     bool untouched = n_taken == watch->seen_taken
                      && n_taken != watch->seen_pushed;
-    bool quiet = now_ns - watch->pushed_ns >= QUIET_NS;
+    bool quiet = now_ns - watch->pushed_ns >= QUIET_NS
+                 || (would_sleep && !program && !n_left);
     bool overdue = watch->batch.n_held > watch->batch.n_extra
                    || !watch->batch.n_extra
                    || now_ns - watch->pushed_ns >= 2 * watch->gap_ns;
@@ -233,20 +252,16 @@ tick_cq(struct vm_cq *cq, uint64_t now_ns, bool *work)
     return !quiet;
 }
 
-/* Returns true if there were completions since the last call. */
-bool
-poller_tick_cqs(struct vm_poller *poller, uint64_t now_ns)
+void
+poller_tick_cqs(struct vm_poller *poller, uint64_t now_ns, bool would_sleep)
 {
-    bool work = false;
-
     interrupt_gather();
     for (uint32_t i = poller->n_busy_cqs; i-- > 0; ) {
         struct vm_cq *cq = busy_cq(poller, i);
 
-        if (!cq || !tick_cq(cq, now_ns, &work)) {
+        if (!cq || !tick_cq(cq, now_ns, would_sleep)) {
             poller->busy_cqs[i] = poller->busy_cqs[--poller->n_busy_cqs];
         }
     }
     poller_interrupt(poller);
-    return work;
 }

@@ -7,6 +7,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
+#include <sched.h>
 #include <sys/eventfd.h>
 #include <sys/mman.h>
 #include <sys/prctl.h>
@@ -198,7 +199,7 @@ poller_run_round(struct vm_poller *poller, bool serve)
     if (poller->corked.n) {
         cork_release(&poller->corked);
     }
-    if (atomic_load_explicit(&poller->any_new_cqs, memory_order_relaxed)) {
+    if (atomic_load(&poller->any_new_cqs)) {
         poller_take_new_cqs(poller);
     }
     if (serve) {
@@ -268,81 +269,123 @@ time_away(uint64_t now_ns)
 /* The state of the thread's loop. */
 struct shift {
     struct pace pace;
-    bool spinning;
-    uint64_t look_ns;           /* The last reading of the clock. */
+    uint32_t n_answers;         /* The poller's, at the last look. */
     uint64_t tick_ns;           /* The last tick. */
-    uint64_t away_ns;           /* time_away(), last while 'spinning'. */
+    uint64_t away_ns;           /* time_away(), last while it spins. */
 };
 
-/* Does some rounds, and a tick if that is due. */
-static void
-do_work(struct vm_poller *poller, struct shift *shift)
+/* Returns the time that a spinning thread has lost to others, if the last look
+ * was long enough for that to matter. */
+static uint64_t
+take_loss(struct shift *shift, uint64_t now_ns)
 {
-    bool woken = atomic_load(&poller->woken)
-                 && atomic_exchange(&poller->woken, false);
-    bool work = false;
+    uint64_t old_ns = shift->away_ns;
 
-    for (int i = shift->spinning ? ROUNDS_PER_LOOK : 1; i > 0; i--) {
-        work |= poller_run_round(poller, shift->spinning);
+    if (!shift->pace.is_spinning
+        || now_ns - shift->pace.look_ns < PACE_STALL_NS) {
+        return 0;
     }
-    uint64_t now_ns = clock_now_ns();
-    if (poller->mode == DOORBELLS_POLLED && shift->spinning
-        && now_ns - shift->look_ns >= PACE_STALL_NS) {
-        uint64_t away_ns = time_away(now_ns);
+    shift->away_ns = time_away(now_ns);
+    return (int64_t) (shift->away_ns - old_ns) > 0 ? shift->away_ns - old_ns
+                                                   : 0;
+}
 
-        if ((int64_t) (away_ns - shift->away_ns) > 0) {
-            pace_note_loss(&shift->pace, now_ns, away_ns - shift->away_ns);
-        }
-        shift->away_ns = away_ns;
+/* Does some rounds, and tells the pace what they found.  A poller that spins
+ * only for the guest leaves the lanes to the progress thread. */
+static void
+look(struct vm_poller *poller, struct shift *shift)
+{
+    struct pace *pace = &shift->pace;
+    bool serves = pace->is_spinning && pace_spins_after(pace, PACE_SEND);
+    struct pace_look found = {
+        .is_woken = atomic_load(&poller->woken)
+                    && atomic_exchange(&poller->woken, false),
+    };
+
+    poller->has_traffic = false;
+    for (int i = serves ? ROUNDS_PER_LOOK : 1; i > 0; i--) {
+        found.has_sent |= poller_run_round(poller, serves);
     }
-    shift->look_ns = now_ns;
-    if (now_ns - shift->tick_ns >= TICK_NS) {
-        shift->tick_ns = now_ns;
-        work |= poller_tick_cqs(poller, now_ns);
+    if (pace->is_spinning && !serves && !found.has_sent) {
+        sched_yield();
     }
-    if (work) {
-        pace_note_work(&shift->pace, now_ns);
-    } else if (woken) {
-        shift->pace.heard_ns = now_ns;
+    found.n_answers = atomic_load(&poller->n_answers) - shift->n_answers;
+    shift->n_answers += found.n_answers;
+    found.has_traffic = poller->has_traffic;
+    found.now_ns = clock_now_ns();
+    found.lost_ns = take_loss(shift, found.now_ns);
+    pace_note_look(pace, &found);
+}
+
+/* The thread has begun or stopped to spin. */
+static void
+change_gear(struct vm_poller *poller, struct shift *shift)
+{
+    atomic_store(&poller->is_resting, !shift->pace.is_spinning);
+    if (shift->pace.is_spinning) {
+        shift->away_ns = time_away(shift->pace.look_ns);
+    } else {
+        poller_leave_cqs(poller);
+        interrupt_gather();
+        poller_interrupt(poller);
     }
+}
+
+/* Pauses for 'pause_ns', or sleeps if it 'would_sleep' and nothing is busy. */
+static void
+rest(struct vm_poller *poller, struct pace *pace, uint64_t pause_ns,
+     bool would_sleep)
+{
+    atomic_store(&poller->wants_answer, pace_spins_after(pace, PACE_ANSWER));
+    if (poller->n_busy_cqs || !would_sleep) {
+        bool is_idle = !poller->n_busy_cqs && !atomic_load(&poller->n_queues);
+
+        atomic_store(&poller->is_back_soon,
+                     !is_idle && pause_ns <= PACE_ANSWER_PAUSE_NS);
+        take_pause(poller, is_idle ? 0 : pause_ns);
+        atomic_store(&poller->is_back_soon, false);
+    } else {
+        sleep_until_rung(poller, pace);
+    }
+    atomic_store(&poller->wants_answer, false);
 }
 
 static void *
 poller_main(void *poller_)
 {
     struct vm_poller *poller = poller_;
-    struct shift shift = { .spinning = false };
+    struct shift shift = { .n_answers = 0 };
+    struct pace *pace = &shift.pace;
 
+    pace_init(pace, poller->mode == DOORBELLS_POLLED);
     shadow_pinner_never_wait();
     prctl(PR_SET_TIMERSLACK, TIMER_SLACK_NS);
     urcu_qsbr_register_thread();
     while (!atomic_load(&poller->stop)) {
-        do_work(poller, &shift);
+        look(poller, &shift);
+        if (pace->is_spinning == atomic_load(&poller->is_resting)) {
+            change_gear(poller, &shift);
+        }
 
         uint32_t n_queues = atomic_load(&poller->n_queues);
         bool connected = n_queues > (poller_find(poller, VM_GSI) != NULL);
         uint64_t max_ns = connected ? atomic_load(&poller->max_pause_ns)
                                     : UNCONNECTED_PAUSE_NS;
-        uint64_t pause_ns = pace_pause(&shift.pace, shift.look_ns, max_ns);
-        if (shift.spinning && pause_ns) {
-            poller_leave_cqs(poller);
-        } else if (!shift.spinning && !pause_ns) {
-            shift.away_ns = time_away(shift.look_ns);
+        bool would_sleep = poller->may_sleep && n_queues
+                           && pace_should_sleep(pace, max_ns);
+        if (pace->look_ns - shift.tick_ns >= TICK_NS) {
+            shift.tick_ns = pace->look_ns;
+            poller_tick_cqs(poller, pace->look_ns, would_sleep);
         }
-        shift.spinning = !pause_ns;
 
         VM_RCU_SHOW_ORDER();
-        if (shift.spinning || is_sweeping(poller)) {
+        if (pace->is_spinning || is_sweeping(poller)) {
             urcu_qsbr_quiescent_state();
-        } else if (poller->n_busy_cqs) {
-            take_pause(poller, pause_ns);
-        } else if (poller->may_sleep && n_queues
-                   && pace_should_sleep(&shift.pace, shift.look_ns, max_ns)) {
-            sleep_until_rung(poller, &shift.pace);
         } else {
-            take_pause(poller, n_queues ? pause_ns : 0);
+            rest(poller, pace, pace_pause(pace, max_ns), would_sleep);
         }
     }
+    atomic_store(&poller->is_resting, false);
     urcu_qsbr_unregister_thread();
     return NULL;
 }

@@ -99,10 +99,17 @@ struct vm_poller {
     _Atomic uint64_t max_pause_ns;      /* While QPs are connected. */
     _Atomic bool woken;         /* The silence is over. */
     _Atomic bool asleep;        /* 'thread' waits for 'alarm_fd'. */
+    _Atomic uint32_t n_answers; /* Free-running; a count may be lost. */
     _Atomic bool any_new_cqs;
     _Atomic uint64_t new_cqs[VM_MAX_QUEUES / 64];       /* Now busy. */
 
+    /* The poller writes these. */
+    _Atomic bool is_resting;    /* 'thread' does not spin... */
+    _Atomic bool wants_answer;  /* ...but would after an answer. */
+    _Atomic bool is_back_soon;  /* Its pause is brief. */
+
     /* The poller's own. */
+    bool has_traffic;           /* As in struct pace_look. */
     uint32_t recent[POLLER_N_RECENT];   /* Keys of QPs that have sent. */
     uint32_t n_recent;          /* Length of 'recent'. */
     struct lane_set corked;     /* Empty between rounds. */
@@ -135,7 +142,7 @@ void poller_note_arm(struct vm_cq *);
 void poller_serve_cqs(struct vm_poller *, bool work);
 void poller_interrupt(struct vm_poller *);
 void poller_leave_cqs(struct vm_poller *);
-bool poller_tick_cqs(struct vm_poller *, uint64_t now_ns);
+void poller_tick_cqs(struct vm_poller *, uint64_t now_ns, bool would_sleep);
 void poller_take_new_cqs(struct vm_poller *);
 
 /* Returns the watched object with 'key', or NULL. */
