@@ -534,6 +534,10 @@ tests_memory_cases_SOURCES = \
 	tests/programs/memory/traces.c
 tests_memory_cases_LDADD = -libverbs
 
+# I/O at changing rates, in a booted guest.
+noinst_PROGRAMS += tests/paced-disk
+tests_paced_disk_SOURCES = tests/programs/paced-disk.c
+
 # A verbs program under remote control.
 noinst_PROGRAMS += tests/verbs-peer
 tests_verbs_peer_SOURCES = \

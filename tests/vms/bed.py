@@ -176,7 +176,8 @@ class Bed(runner.Bed):
 
 
 def make_image(options):
-    what = image.for_guests([options.build / 'tests/verbs-peer'], options.kvm)
+    what = image.for_guests([options.build / 'tests/verbs-peer',
+                             options.build / 'tests/paced-disk'], options.kvm)
     what.arguments = ['-smp', str(options.vcpus)]
     if options.dirty_ring:
         want(what.kvm, '--dirty-ring: the guests do not run under KVM; '

@@ -11,6 +11,7 @@ from machines.workloads import DISK
 from runner import case, want
 
 N_READS = 1024
+NVME_TIMEOUT_MS = 30000
 
 # Wake-ups a second with an idle NVMe disk.  After each keep-alive the poller
 # pauses a few times before it sleeps.  Without FUSE it wakes every 2 ms.
@@ -74,6 +75,28 @@ def doorbells(bed):
              f'{wake_ups} wake-ups a second\n{guest.port.show()}')
     bed.notes.append(f'interrupts per read: {shares[0]:.2f}, {shares[1]:.2f}; '
                      f'wake-ups: {wake_ups:.0f}')
+
+
+def vary_rate(bed, target, guest, n):
+    """No keep-alive comes to find what was lost, so it would time out."""
+    with storage.disk(target, guest, 'keep_alive_tmo=600'):
+        want(('wakes by polling' in guest.port.show())
+             != bool(os.environ[MAY_MOUNT]), guest.port.show())
+        n_done, slowest_ms = map(int, guest.run(
+            f'paced-disk {DISK} {n}').split())
+        want(slowest_ms < NVME_TIMEOUT_MS, f'an I/O took {slowest_ms} ms')
+    bed.notes.append(f'{n_done} I/Os, the slowest {slowest_ms} ms')
+
+
+@case('rates', 'no doorbell or interrupt is lost at changing rates')
+def rates(bed):
+    vary_rate(bed, *bed.guests('ab', doorbells=DEFAULT), 60)
+
+
+@case('rates-alone', 'the same in one guest, which is its own target')
+def rates_alone(bed):
+    guest, = bed.guests('a', doorbells=DEFAULT)
+    vary_rate(bed, guest, guest, 60)
 
 
 @case('max-pause', 'max-pause sets how often an idle device wakes')
