@@ -383,6 +383,8 @@ libpvrdma_agent_a_SOURCES = \
 	vswitchd-plugin/agent/report/trace.c \
 	vswitchd-plugin/agent/report/trace.h \
 	vswitchd-plugin/agent/report/translations.c \
+	vswitchd-plugin/agent/report/usage.c \
+	vswitchd-plugin/agent/report/usage.h \
 	vswitchd-plugin/agent/report/translations.h \
 	vswitchd-plugin/agent/rules/far-rules.c \
 	vswitchd-plugin/agent/rules/far-rules.h \

@@ -487,8 +487,7 @@ copy_post(struct qp *qp, uint32_t n_under_way, struct bypass *bypass,
 
     qp->sq.tail = qp->sq.sent = qp->sq.head;
     counters_add(target->n_copies, 1);
-    qp_count(&qp->row->tx_messages, 1);
-    qp_count(&qp->row->tx_bytes, length);
+    qp_count_copy(qp, reads, length);
     if (wqe->flags & WR_SIGNALED || qp->sig_all) {
         return report(qp, wqe, WC_SUCCESS);
     }

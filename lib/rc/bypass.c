@@ -45,8 +45,7 @@ pass(struct qp *qp, struct bypass *bypass, struct swqe *wqe)
     enum bypass_result result = bypass->execute(bypass, qp, wqe, true);
 
     if (result == BYPASS_DONE) {
-        qp_count(&qp->row->tx_messages, 1);
-        qp_count(&qp->row->tx_bytes, wqe->length);
+        qp_count_copy(qp, wqe->opcode == WR_RDMA_READ, wqe->length);
         wqe->opcode = wqe->opcode == WR_RDMA_READ ? WR_WAS_READ : WR_WRITTEN;
         wqe->flags |= WR_DONE;
         sq_local_run(qp, wqe, NULL);

@@ -67,8 +67,7 @@ bypass_try(struct qp *qp, struct lane *lane, struct swqe *wqe,
                                                       true);
     if (PV_LIKELY(result == BYPASS_DONE)) {
         r->tail = ++r->sent;
-        qp_count(&qp->row->tx_messages, 1);
-        qp_count(&qp->row->tx_bytes, wqe->length);
+        qp_count_copy(qp, wqe->opcode == WR_RDMA_READ, wqe->length);
         sq_report(qp, wqe, WC_SUCCESS, 0, poller);
         if (PV_UNLIKELY(r->draining || r->source_left)) {
             bypass_completed(qp);

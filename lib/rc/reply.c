@@ -103,6 +103,7 @@ accept_read(struct qp *qp, const struct transport_rx *rx, uint32_t *n_psnsp)
                    ACCESS_REMOTE_READ, &base)
         && answer_at_once(qp, CHAN_OP_READ_RESP, chan_psn(rx->hdr.w1), NULL,
                           base, range.length)) {
+        qp_count(&qp->row->tx_bytes, range.length);
         return CHAN_ACK;
     } else if (peer_reth.length > qp->device->attr.max_msg_size) {
         explain_refusal(qp, "its READ exceeds max_msg_sz");
@@ -113,6 +114,7 @@ accept_read(struct qp *qp, const struct transport_rx *rx, uint32_t *n_psnsp)
         return CHAN_NAK_ACCESS;
     }
     add_read(qp, &peer_reth, rx->hdr, false);
+    qp_count(&qp->row->tx_bytes, peer_reth.length);
     *n_psnsp = qp_n_psns(qp, peer_reth.length);
     return CHAN_ACK;
 }

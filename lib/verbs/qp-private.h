@@ -34,6 +34,14 @@ qp_count(_Atomic uint64_t *counter, uint64_t n)
     counters_add(counter, n);
 }
 
+/* Counts a request that this end has executed by a direct copy. */
+static inline void
+qp_count_copy(struct qp *qp, bool is_read, uint32_t length)
+{
+    qp_count(&qp->row->tx_messages, 1);
+    qp_count(is_read ? &qp->row->rx_bytes : &qp->row->tx_bytes, length);
+}
+
 static inline void
 qp_count32(_Atomic uint32_t *counter, uint32_t n)
 {

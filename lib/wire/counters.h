@@ -174,9 +174,9 @@ struct counters_row {
      * port_qp_type). */
     _Atomic uint32_t qp;
     _Atomic uint32_t retries;           /* Replays after a NAK or time-out. */
-    _Atomic uint64_t tx_bytes;          /* Payload of requests sent. */
+    _Atomic uint64_t tx_bytes;          /* Payload, also of READs' answers. */
     _Atomic uint64_t tx_messages;
-    _Atomic uint64_t rx_bytes;          /* Payload of requests executed. */
+    _Atomic uint64_t rx_bytes;          /* Likewise. */
     _Atomic uint64_t rx_messages;
     _Atomic uint64_t rnr_naks;          /* Sent for want of a receive. */
     _Atomic uint64_t tx_drops;          /* Datagrams without a target... */

@@ -244,9 +244,9 @@ struct port_msg_attrs_reply {
  * ATTRS and TRAFFIC, and does not count toward the port's max-sessions. */
 struct port_msg_traffic_reply {
     struct port_msg_hdr hdr;
-    uint64_t tx_bytes;          /* Payload of requests sent. */
+    uint64_t tx_bytes;          /* Payload, also of READs' answers. */
     uint64_t tx_messages;       /* Requests sent. */
-    uint64_t rx_bytes;          /* Payload of requests executed. */
+    uint64_t rx_bytes;          /* Likewise. */
     uint64_t rx_messages;       /* Requests executed. */
     uint64_t retries;           /* Replays after a NAK or time-out. */
     uint64_t rnr_naks;          /* RNR NAKs sent. */

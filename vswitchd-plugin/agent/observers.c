@@ -26,6 +26,7 @@
 #include "agent/report/ports-in-use.h"
 #include "agent/report/qp-failures.h"
 #include "agent/report/translations.h"
+#include "agent/report/usage.h"
 #include "agent/rules/rules.h"
 #include "agent/ud/far-mcast.h"
 #include "agent/ud/far-resolve.h"
@@ -169,7 +170,7 @@ observers_init(void)
     static const struct port_observer ports = {
         .message = handlers_handle,
         .caught_up = session_caught_up,
-        .carried = channel_count_carried,
+        .carried = usage_count,
         .withdrawn = session_withdrawn,
         .session_gone = session_gone,
         .switch_changed = switch_changed,

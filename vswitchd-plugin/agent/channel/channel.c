@@ -20,6 +20,7 @@
 #include "agent/channel/roce-channel.h"
 #include "agent/config/identity.h"
 #include "agent/path/path.h"
+#include "agent/port/counters-page.h"
 #include "agent/port/registry.h"
 #include "agent/port/session.h"
 #include "agent/util/guest-pair.h"
@@ -645,6 +646,12 @@ channel_revoke(struct channel *c, const char *guest_reason,
                 : c->native ? "native endpoints"
                 : c->ends[1].session ? c->ends[1].session->port->name : "?",
                 reason);
+
+    /* Each end counts for both (report/usage.h), while the channel lasts. */
+    for (int side = 0; side < 2 && direct_is_allowed(c); side++) {
+        counters_page_sample(c->ends[side].session,
+                             (struct traffic[N_TRAFFIC]) { { 0 } });
+    }
     channel_observer->revoked(c, guest_reason, reason, peer_gone);
     for (int side = 0; side < (c->loop ? 1 : 2); side++) {
         if (c->ends[side].session) {
@@ -663,18 +670,6 @@ channel_revoke_all(struct session *s, const char *reason)
             = CONTAINER_OF(ovs_list_front(&s->ends), struct channel_end,
                            node);
         channel_revoke(end->channel, reason, reason, false);
-    }
-}
-
-/* Adds a QP's payload to the channel 'id', if that exists.  What the QP
- * received counts only if its peer, which counts it as sent, is elsewhere. */
-void
-channel_count_carried(uint32_t id, uint64_t tx_bytes, uint64_t rx_bytes)
-{
-    struct channel *c = channel_lookup(id);
-
-    if (c) {
-        c->n_carried += tx_bytes + (c->far || c->native ? rx_bytes : 0);
     }
 }
 

@@ -64,6 +64,9 @@ struct channel {
     uint8_t n_lanes;            /* 1 ... PORT_CHANNEL_MAX_LANES. */
     uint64_t shm_size;          /* Of all lanes, bytes. */
     uint64_t n_carried;         /* Payload bytes of its connected QPs. */
+    struct channel_way {        /* From ends[i], in a direct group... */
+        uint64_t sent, received;        /* ...as each end has counted it. */
+    } ways[2];
     struct channel_end ends[2];
     struct ovs_list wishes;     /* Bound to it. */
     bool awaits_wish;           /* Another host got it, though room is scarce,
@@ -132,7 +135,6 @@ struct channel *channel_lookup(uint32_t id);
 bool channel_is_complete(const struct channel *);
 bool channel_has_session(const struct channel *, const struct session *);
 int channel_side(const struct channel *, const struct session *);
-void channel_count_carried(uint32_t id, uint64_t tx_bytes, uint64_t rx_bytes);
 void channel_send_peer_gids(const struct channel *);
 void channel_port_changed(const struct port *);
 

@@ -556,6 +556,11 @@ gateways_adopt(void)
 static void
 destroy(struct gateway *g, bool ends)
 {
+    struct port *vm = ends ? gateways_find_vm(g) : NULL;
+
+    if (vm) {
+        vm->n_gateway_failures += g->process.n_failures;
+    }
     hmap_remove(&gateways, &g->node);
     if (ends && g->port) {
         gateway_files_remove(g);

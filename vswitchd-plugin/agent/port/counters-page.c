@@ -165,7 +165,7 @@ counters_page_is_alive(const struct counters_qp *qp)
 }
 
 /* A guest can claim any amount, and a sum must not wrap around. */
-static void
+void
 add_saturating(uint64_t *sum, uint64_t n)
 {
     *sum += MIN(n, UINT64_MAX - *sum);
@@ -207,27 +207,24 @@ count_row(struct session *s, uint32_t row)
     struct traffic now;
 
     counters_page_get_qp(s, &lease, 0, &qp, &now);
-    if (seen->channel && qp.type != PORT_QP_UD) {
-        struct traffic old = *last;
 
-        port_observer->carried(seen->channel,
-                               growth(&old.tx_bytes, now.tx_bytes),
-                               growth(&old.rx_bytes, now.rx_bytes));
+    struct traffic more = {
+        .tx_bytes = growth(&last->tx_bytes, now.tx_bytes),
+        .tx_messages = growth(&last->tx_messages, now.tx_messages),
+        .rx_bytes = growth(&last->rx_bytes, now.rx_bytes),
+        .rx_messages = growth(&last->rx_messages, now.rx_messages),
+        .retries = growth(&last->retries, now.retries),
+        .rnr_naks = growth(&last->rnr_naks, now.rnr_naks),
+        .tx_drops = growth(&last->tx_drops, now.tx_drops),
+        .rx_drops = growth(&last->rx_drops, now.rx_drops),
+    };
+    if (seen->channel && qp.type != PORT_QP_UD
+        && port_observer->carried(s, seen->channel, more.tx_bytes,
+                                  more.rx_bytes)) {
+        more.tx_bytes = more.rx_bytes = 0;
     }
     traffic_add(&s->traffic[qp.type == PORT_QP_UD ? PORT_PATH_NONE
-                            : seen->path],
-                &(struct traffic) {
-                    .tx_bytes = growth(&last->tx_bytes, now.tx_bytes),
-                    .tx_messages = growth(&last->tx_messages,
-                                          now.tx_messages),
-                    .rx_bytes = growth(&last->rx_bytes, now.rx_bytes),
-                    .rx_messages = growth(&last->rx_messages,
-                                          now.rx_messages),
-                    .retries = growth(&last->retries, now.retries),
-                    .rnr_naks = growth(&last->rnr_naks, now.rnr_naks),
-                    .tx_drops = growth(&last->tx_drops, now.tx_drops),
-                    .rx_drops = growth(&last->rx_drops, now.rx_drops),
-                });
+                            : seen->path], &more);
 }
 
 /* QP 'qpn' of 's' takes 'c' from now on. */

@@ -49,6 +49,7 @@ void counters_page_sample(struct session *, struct traffic sums[N_TRAFFIC]);
 void counters_page_get_objects(const struct session *, uint32_t *n_qps,
                                uint32_t *n_cqs, uint32_t *n_mrs);
 
+void add_saturating(uint64_t *sum, uint64_t n);
 void traffic_add(struct traffic *, const struct traffic *);
 
 #endif /* agent/port/counters-page.h */

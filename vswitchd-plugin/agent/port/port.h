@@ -150,6 +150,7 @@ struct port {
     uint64_t peak_refusals[PORT_N_REFUSALS]; /* refusals_update_peaks(). */
     struct traffic past[N_TRAFFIC];     /* Of sessions that ended. */
     struct port_failures failures;
+    uint64_t n_gateway_failures;        /* Of its gateways that have ended. */
     uint64_t n_retransmissions; /* Of TCP, on its streams to other hosts. */
     uint64_t n_replaced;        /* Such streams that got a successor. */
     char outdated[160];         /* The last refusal of port/outdated.h... */

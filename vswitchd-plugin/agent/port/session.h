@@ -161,8 +161,10 @@ struct port_observer {
     /* A session that was behind has read all of its queue. */
     void (*caught_up)(struct session *);
 
-    /* A connected QP on the channel with id 'channel' moved more payload. */
-    void (*carried)(uint32_t channel, uint64_t tx_bytes, uint64_t rx_bytes);
+    /* A connected QP on the channel with id 'channel' moved more payload.
+     * Returns true if that is counted in the sessions' 'traffic' now. */
+    bool (*carried)(struct session *, uint32_t channel, uint64_t tx_bytes,
+                    uint64_t rx_bytes);
 
     /* A session's port is being removed; the session is told afterward. */
     void (*withdrawn)(struct session *);

@@ -11,7 +11,6 @@
 #include <string.h>
 
 #include "agent/channel/channel.h"
-#include "agent/channel/far-hca.h"
 #include "agent/channel/far-statistics.h"
 #include "agent/channel/uplink-proof.h"
 #include "agent/cluster/cluster.h"
@@ -34,6 +33,7 @@
 #include "agent/port/vm-session.h"
 #include "agent/report/qp-failures.h"
 #include "agent/report/report.h"
+#include "agent/report/usage.h"
 #include "agent/uplink/roce-uplinks.h"
 #include "agent/uplink/tap-device.h"
 #include "agent/uplink/uplinks.h"
@@ -127,9 +127,13 @@
            "1 if new channels use the uplink.")                             \
     METRIC(UPLINK_CHANNELS, "uplink_channels", "Channels on the uplink.")   \
     METRIC(UPLINK_QPS, "uplink_connected_qps",                              \
-           "Queue pairs on the uplink.")                                    \
+           "Queue pairs on the uplink, gateways' included.")                \
     METRIC(UPLINK_PINNED, "uplink_pinned_bytes",                            \
            "Memory pinned on the uplink's device.")                         \
+    METRIC(UPLINK_TX, "uplink_transmit_bytes_total",                        \
+           "Payload that ports and gateways have sent by the uplink.")      \
+    METRIC(UPLINK_RX, "uplink_receive_bytes_total",                         \
+           "Payload that they have received by it.")                        \
     METRIC(PROBE_FAILED, "uplink_peer_unreachable",                         \
            "1 if the last probe of the uplink to the host has failed.")     \
     METRIC(PROBE_MTU, "uplink_peer_mtu_bytes",                              \
@@ -362,7 +366,7 @@ put_roce_uplinks(struct page *page)
 static void
 put_gateway(struct page *page, const struct port *port)
 {
-    uint64_t n_queues = 0, n_failures = 0;
+    uint64_t n_queues = 0, n_failures = port->n_gateway_failures;
     const struct gateway *g;
 
     GATEWAYS_FOR_EACH_OF (g, port) {
@@ -433,15 +437,8 @@ put_proofs(struct page *page, const struct uplink *uplink)
 static void
 put_uplink(struct page *page, const struct uplink *uplink)
 {
-    uint64_t n_channels = 0, n_qps = 0;
-    const struct channel *c;
+    const struct uplink_usage usage = usage_get(uplink);
 
-    HMAP_FOR_EACH (c, id_node, channel_get_all()) {
-        if (far_hca_uses_uplink(c, uplink)) {
-            n_channels++;
-            n_qps += ovs_list_size(&c->wishes);
-        }
-    }
     ds_clear(&page->labels);
     add_label(page, "switch", uplink->bridge);
     add_label(page, "uplink", uplink->name);
@@ -449,9 +446,11 @@ put_uplink(struct page *page, const struct uplink *uplink)
               uplink->configured ? uplink->options.device : "");
     put(page, M_UPLINK_UP, uplink->up);
     put(page, M_UPLINK_ACTIVE, uplinks_get_active(uplink->bridge) == uplink);
-    put(page, M_UPLINK_CHANNELS, n_channels);
-    put(page, M_UPLINK_QPS, n_qps);
-    put(page, M_UPLINK_PINNED, report_get_pinned(uplink));
+    put(page, M_UPLINK_CHANNELS, usage.n_channels);
+    put(page, M_UPLINK_QPS, usage.n_qps + usage.n_queues);
+    put(page, M_UPLINK_PINNED, usage.pinned);
+    put(page, M_UPLINK_TX, uplink->tx_bytes);
+    put(page, M_UPLINK_RX, uplink->rx_bytes);
     if (uplinks_get_active(uplink->bridge) == uplink) {
         put_proofs(page, uplink);
     }

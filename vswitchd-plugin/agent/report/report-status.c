@@ -8,13 +8,12 @@
 #include <arpa/inet.h>
 
 #include "agent/channel/channel.h"
-#include "agent/channel/far-hca.h"
 #include "agent/connect/connect.h"
 #include "agent/port/counters-page.h"
-#include "agent/port/pins.h"
 #include "agent/port/registry.h"
 #include "agent/port/session.h"
 #include "agent/report/translations.h"
+#include "agent/report/usage.h"
 #include "agent/uplink/roce-uplinks.h"
 #include "agent/uplink/uplinks.h"
 #include "coverage.h"
@@ -165,35 +164,10 @@ port_status(const struct port *port)
     return json;
 }
 
-/* Has 's' a channel by 'u'? */
-static bool
-uses_uplink(const struct session *s, const struct uplink *u)
+static uint64_t
+get_pinned(const struct uplink *u)
 {
-    const struct channel_end *end;
-
-    LIST_FOR_EACH (end, node, &s->ends) {
-        if (far_hca_uses_uplink(end->channel, u)) {
-            return true;
-        }
-    }
-    return false;
-}
-
-/* Returns how many bytes programs have pinned on the device of 'u'. */
-uint64_t
-report_get_pinned(const struct uplink *u)
-{
-    const struct port *port;
-    uint64_t bytes = 0;
-
-    REGISTRY_FOR_EACH_PORT (port) {
-        const struct session *s;
-
-        LIST_FOR_EACH (s, node, &port->sessions) {
-            bytes += uses_uplink(s, u) ? pins_get_bytes(s) : 0;
-        }
-    }
-    return bytes;
+    return usage_get(u).pinned;
 }
 
 /* Returns a number that changes with any counter of 'port' and when its last
@@ -239,7 +213,7 @@ report_port_changes(const char *token)
             port->reported_activity = activity;
         }
     }
-    uplinks_report_status(ports, report_get_pinned);
+    uplinks_report_status(ports, get_pinned);
     roce_uplinks_report_status(ports);
 
     struct uuid uuid = uuid_random();

@@ -203,6 +203,8 @@ static void
 format_uplink(const struct json *uplink, struct ds *ds)
 {
     const char *gid = get_string(uplink, "gid");
+    int64_t n_qps = get_int(uplink, "qps");
+    int64_t n_queues = get_int(uplink, "nvme_queues");
 
     ds_put_format(ds, "uplink %s (bridge %s)",
                   get_string(uplink, "uplink"), get_string(uplink, "bridge"));
@@ -227,9 +229,15 @@ format_uplink(const struct json *uplink, struct ds *ds)
         ds_put_format(ds, ": %s", get_string(uplink, "reason"));
     } else {
         ds_put_cstr(ds, get(uplink, "active")->type == JSON_TRUE
-                        ? ", active" : ", stands by");
+                        ? ", active" : n_queues ? ", for arrays only"
+                        : ", stands by");
     }
-    ds_put_format(ds, " since %"PRId64" s\n", get_int(uplink, "since_s"));
+    ds_put_format(ds, " since %"PRId64" s", get_int(uplink, "since_s"));
+    if (n_qps || n_queues) {
+        ds_put_format(ds, "; carries %"PRId64" QPs and %"PRId64" NVMe queues",
+                      n_qps, n_queues);
+    }
+    ds_put_char(ds, '\n');
 }
 
 /* What a program listens to by rdma_cm: "listens tcp 7174".  The upper half of

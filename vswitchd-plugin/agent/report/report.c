@@ -39,6 +39,7 @@
 #include "agent/report/gateway-report.h"
 #include "agent/report/roce-report.h"
 #include "agent/report/translations.h"
+#include "agent/report/usage.h"
 #include "agent/rules/rules.h"
 #include "agent/ud/companion.h"
 #include "agent/ud/mcast.h"
@@ -480,6 +481,15 @@ report_problems(struct json *array)
     }
 }
 
+static void
+put_uplink_usage(const struct uplink *u, struct json *json)
+{
+    const struct uplink_usage usage = usage_get(u);
+
+    put_int(json, "qps", usage.n_qps);
+    put_int(json, "nvme_queues", usage.n_queues);
+}
+
 struct json *
 report_show(const struct port *only)
 {
@@ -512,7 +522,7 @@ report_show(const struct port *only)
     }
     free(sorted);
     if (!only) {
-        uplinks_report(array);
+        uplinks_report(array, put_uplink_usage);
         roce_uplinks_report(array);
         peers_report(array);
         report_problems(array);

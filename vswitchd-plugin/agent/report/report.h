@@ -24,7 +24,6 @@ struct json *report_show(const struct port *only);
 struct json *report_qps(const struct port *only);
 struct json *report_channels(const struct port *only);
 struct json *report_ids(const struct port *only);
-uint64_t report_get_pinned(const struct uplink *);
 struct json *report_port_changes(const char *token);
 const char *report_path_name(const struct channel *);
 

@@ -63,9 +63,10 @@ struct reading {
 struct pair {
     char *ports[2];             /* By name. */
     const char *path;           /* A constant. */
-    uint64_t n_qps;
+    uint64_t n_qps;             /* Connections, and UD QPs. */
     uint64_t bytes[2];          /* In the interval; [0] from ports[0]... */
     uint64_t messages[2];       /* ...to ports[1], [1] the other way. */
+    uint64_t received[2];       /* The same bytes, as their receivers count. */
 };
 
 static struct ovs_list tops = OVS_LIST_INITIALIZER(&tops);
@@ -193,12 +194,14 @@ add_to_pair(void *pairs_, const struct session *s, uint32_t qpn,
     } else {
         return;
     }
-    pair->n_qps++;
+
+    /* A peer on this host has its own turn. */
+    const struct wish *peer = bound ? w->peer : NULL;
+    pair->n_qps += !peer || peer <= w;
     pair->bytes[way] += since(now->tx_bytes, before->tx_bytes);
+    pair->received[!way] += since(now->rx_bytes, before->rx_bytes);
     pair->messages[way] += since(now->tx_messages, before->tx_messages);
-    if (!bound || !w->peer || w->peer->session->port == s->port) {
-        /* Nobody else counts the other way. */
-        pair->bytes[!way] += since(now->rx_bytes, before->rx_bytes);
+    if (!peer || peer->session->port == s->port) {
         pair->messages[!way] += since(now->rx_messages, before->rx_messages);
     }
 }
@@ -318,7 +321,13 @@ compare_readings(const struct top *top)
     for_each_qp(add_to_pair, &pairs);
     sorted = xcalloc(shash_count(&pairs.rows) + 1, sizeof *sorted);
     SHASH_FOR_EACH (node, &pairs.rows) {
-        sorted[n++] = node->data;
+        struct pair *pair = node->data;
+
+        /* Only one end knows of a direct copy, and of a far peer's bytes. */
+        for (int way = 0; way < 2; way++) {
+            pair->bytes[way] = MAX(pair->bytes[way], pair->received[way]);
+        }
+        sorted[n++] = pair;
     }
     qsort(sorted, n, sizeof *sorted, compare_pairs);
     for (size_t i = 0; i < n; i++) {

@@ -404,7 +404,8 @@ is_active(const struct uplink *u)
 
 /* Adds an object for each uplink to 'array', for pvrdma/show. */
 void
-uplinks_report(struct json *array)
+uplinks_report(struct json *array,
+               void (*put_usage)(const struct uplink *, struct json *))
 {
     for (size_t i = 0; i < n_uplinks; i++) {
         const struct uplink *u = uplinks[i];
@@ -431,6 +432,7 @@ uplinks_report(struct json *array)
             put_int(json, "mtu", u->state.mtu);
             json_object_put_string(json, "link_layer", link_layer_name(u));
         }
+        put_usage(u, json);
         json_array_add(array, json);
     }
 }

@@ -60,6 +60,7 @@ struct uplink {
     bool up;
     char *reason;               /* Why it is down, or NULL. */
     long long int since;        /* time_msec() of this state. */
+    uint64_t tx_bytes, rx_bytes;        /* Payload: report/usage.h. */
 };
 
 void uplinks_init(void);
@@ -75,7 +76,8 @@ size_t uplinks_count(void);
 uint32_t uplink_get_digest(const struct uplink *);
 enum hca_fabric uplink_get_fabric(const struct uplink *);
 
-void uplinks_report(struct json *array);
+void uplinks_report(struct json *array,
+                    void (*put_usage)(const struct uplink *, struct json *));
 void uplinks_report_status(struct json *,
                            uint64_t (*get_pinned)(const struct uplink *));
 
