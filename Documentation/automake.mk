@@ -40,6 +40,7 @@ EXTRA_DIST += \
 	CONTRIBUTING.rst \
 	SECURITY.rst \
 	Documentation/conf.py \
+	Documentation/howto/alerts.rst \
 	Documentation/howto/backup.rst \
 	Documentation/howto/cluster.rst \
 	Documentation/howto/containers.rst \

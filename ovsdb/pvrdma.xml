@@ -357,6 +357,10 @@
     </column>
     <column name="hw_version">The port's VM hardware version.</column>
     <column name="ids">How the port's ids are made; see the design.</column>
+    <column name="lost_arrays">
+      The addresses of arrays to which the port's VM has lost its path; see
+      <code>ovs-pvrdma-nvme</code>(8).
+    </column>
     <column name="options">
       What the host tells others of its port: <code>trust</code>,
       <code>hca</code> (<code>trusted</code>, or <code>transport</code> with a

@@ -90,6 +90,7 @@ TESTSUITE_HELPERS = \
 	tests/support/played_keeper.py \
 	tests/support/played_qemu.py \
 	tests/support/played_vm.py \
+	tests/support/prometheus.py \
 	tests/support/tenants.py \
 	tests/support/vm_nvme.py \
 	tests/support/port_messages.py \
@@ -191,6 +192,7 @@ TESTSUITE_HELPERS = \
 	tests/system/lib/vm-dhcp.py \
 	tests/system/lib/vm-hard-moves.py \
 	tests/system/lib/gateway_guest.py \
+	tests/system/lib/vm-gateway-alerts.py \
 	tests/system/lib/vm-gateway-fabrics.py \
 	tests/system/lib/vm-gateway-writes.py \
 	tests/system/lib/vm-gateway.py \

@@ -264,6 +264,8 @@ libpvrdma_agent_a_SOURCES = \
 	vswitchd-plugin/agent/gateway/handover-plan.c \
 	vswitchd-plugin/agent/gateway/handover-plan.h \
 	vswitchd-plugin/agent/gateway/handover.c \
+	vswitchd-plugin/agent/gateway/vm-paths.c \
+	vswitchd-plugin/agent/gateway/vm-paths.h \
 	vswitchd-plugin/agent/gateway/handover.h \
 	vswitchd-plugin/agent/handlers.c \
 	vswitchd-plugin/agent/handlers.h \
@@ -353,6 +355,8 @@ libpvrdma_agent_a_SOURCES = \
 	vswitchd-plugin/agent/report/blocked-lanes.h \
 	vswitchd-plugin/agent/report/commands.c \
 	vswitchd-plugin/agent/report/commands.h \
+	vswitchd-plugin/agent/report/cpu-wait.c \
+	vswitchd-plugin/agent/report/cpu-wait.h \
 	vswitchd-plugin/agent/report/gateway-report.c \
 	vswitchd-plugin/agent/report/gateway-report.h \
 	vswitchd-plugin/agent/report/health.c \

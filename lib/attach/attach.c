@@ -366,6 +366,7 @@ send_vm_state(struct attach *attach)
         attach->vm_state_due = false;
         attach_notify_flags(attach, &msg.hdr, PORT_MSG_VM_STATE, sizeof msg,
                             attach->vm_flags);
+        attach->vm_flags &= ~PORT_VM_CRASHED;
     }
 }
 

@@ -337,7 +337,8 @@ device_report_vm(struct device *device, uint32_t device_version,
 {
     if (device_usable(device)) {
         pthread_mutex_lock(&device->mutex);
-        device->attach.vm_flags = flags;
+        device->attach.vm_flags &= PORT_VM_CRASHED;
+        device->attach.vm_flags |= flags;
         attach_report_vm(&device->attach, device_version, problem);
         session_sent(device);
         pthread_mutex_unlock(&device->mutex);

@@ -97,6 +97,11 @@ struct gateway_link {
     /* CLOCK_MONOTONIC at the last change of 'is_live' or 'ana'.  For an admin
      * queue also at the end of one of its I/O queues. */
     int64_t changed_ms;
+
+    /* Of an I/O queue: the whole seconds for which the array has had the
+     * oldest command that it has not answered. */
+    uint32_t oldest_s;
+    uint32_t reserved;
 };
 
 /* From the gateway. */
@@ -112,7 +117,7 @@ struct gateway_status {
 };
 
 _Static_assert(sizeof(struct gateway_route) == 36, "wire format");
-_Static_assert(sizeof(struct gateway_link) == 80, "wire format");
+_Static_assert(sizeof(struct gateway_link) == 88, "wire format");
 _Static_assert(offsetof(struct gateway_link, n_bytes) == 64, "version 2");
 _Static_assert(offsetof(struct gateway_config, room) == 32, "version 2");
 _Static_assert(offsetof(struct gateway_config, routes) == 496, "wire format");

@@ -53,6 +53,9 @@ enum port_vm_process {
 };
 #define PORT_VM_LACKS(PROCESS) (4U << (PROCESS))
 
+/* In one VM_STATE only: the device's last process has crashed. */
+#define PORT_VM_CRASHED 128
+
 static inline const char *
 port_vm_process_name(enum port_vm_process process)
 {

@@ -546,6 +546,23 @@ connections_run(void)
     return timeout_ms;
 }
 
+/* Returns true if the status has changed.  An admin queue is left out, since
+ * an array holds its requests for events. */
+bool
+connections_time_commands(void)
+{
+    bool has_changed = false;
+
+    FOR_EACH_CONNECTION (c) {
+        uint32_t s = c->request.queue
+                     ? link_get_oldest_ns(&c->link) / CLOCK_NS_PER_S : 0;
+
+        has_changed = has_changed || s != c->shown.oldest_s;
+        c->shown.oldest_s = s;
+    }
+    return has_changed;
+}
+
 static void
 start_listening(void)
 {

@@ -459,6 +459,16 @@ link_set_quiescing(struct link *link, bool is_quiescing)
     }
 }
 
+uint64_t
+link_get_oldest_ns(struct link *link)
+{
+    pthread_mutex_lock(&link->mutex);
+    uint64_t ns = is_working(link)
+                  ? queue_get_oldest_ns(link->queue, clock_now_ns()) : 0;
+    pthread_mutex_unlock(&link->mutex);
+    return ns;
+}
+
 bool
 link_has_open_write(struct link *link)
 {

@@ -21,6 +21,8 @@
 #include "vm/confine.h"
 #include "vm/identity.h"
 
+#define TIMING_MS 1000          /* Between two looks at the open commands. */
+
 enum { AGENT, LISTENER, CONNECTIONS, N_FDS = CONNECTIONS + CONNECTIONS_N_FDS };
 
 static struct pollfd fds[N_FDS];
@@ -71,6 +73,21 @@ read_agent(void)
     }
 }
 
+/* Waits as poll() does, or until the status has changed with the time. */
+static void
+await_news(int timeout_ms, bool has_links)
+{
+    if (!has_links || (timeout_ms >= 0 && timeout_ms <= TIMING_MS)) {
+        poll(fds, N_FDS, timeout_ms);
+        connections_time_commands();
+        return;
+    }
+    for (bool has_news = false; !has_news;) {
+        has_news = poll(fds, N_FDS, TIMING_MS) || timeout_ms >= 0;
+        has_news = connections_time_commands() || has_news;
+    }
+}
+
 static void
 serve(void)
 {
@@ -91,7 +108,7 @@ serve(void)
         } else if (!status->n_links) {
             return;
         }
-        poll(fds, N_FDS, timeout_ms);
+        await_news(timeout_ms, status->n_links);
     }
 }
 

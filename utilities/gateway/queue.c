@@ -525,6 +525,22 @@ queue_admit_host(struct queue *q)
     q->facts.awaits_host = false;
 }
 
+/* Returns for how long the array has had its oldest open command. */
+uint64_t
+queue_get_oldest_ns(const struct queue *q, uint64_t now_ns)
+{
+    uint64_t passed_ns = now_ns;
+
+    for (size_t i = 0; q->n_unanswered && i < N_BUCKETS; i++) {
+        LIST_FOR_EACH (struct io, io, id_node, &q->open[i]) {
+            if (io->n_awaited) {
+                passed_ns = MIN(passed_ns, io->posted_ns);
+            }
+        }
+    }
+    return now_ns - passed_ns;
+}
+
 bool
 queue_has_open_write(const struct queue *q)
 {

@@ -124,6 +124,7 @@ void queue_set_quiescing(struct queue *, bool is_quiescing);
 
 const char *queue_get_host(const struct queue *);
 void queue_admit_host(struct queue *);
+uint64_t queue_get_oldest_ns(const struct queue *, uint64_t now_ns);
 bool queue_has_open_write(const struct queue *);
 struct queue_facts queue_get_facts(const struct queue *);
 

@@ -5,8 +5,12 @@
 groups:
 - name: ovs-pvrdma
   rules:
+  # An agent that is down cannot say that its host is drained.  After the drain
+  # the other hosts raise PvrdmaPeerUnreachable.
   - alert: PvrdmaAgentDown
-    expr: pvrdma_up == 0
+    expr: >-
+      pvrdma_up == 0 unless on (instance)
+      last_over_time(pvrdma_host_drained[1d]) == 1
     for: 2m
     labels: {severity: critical}
     annotations:
@@ -51,7 +55,7 @@ groups:
       summary: A certificate expires within 14 days.
       description: See "Keys" in Documentation/howto/cluster.rst.
   - alert: PvrdmaPeerUnreachable
-    expr: pvrdma_peer_unreachable == 1
+    expr: pvrdma_peer_unreachable == 1 unless pvrdma_peer_drained == 1
     for: 2m
     labels: {severity: critical}
     annotations:
@@ -69,7 +73,9 @@ groups:
       description: >-
         "pvrdma-ctl doctor" has the cause.
   - alert: PvrdmaPortDown
-    expr: pvrdma_port_up == 0 unless pvrdma_port_standby == 1
+    expr: >-
+      pvrdma_port_up == 0 unless pvrdma_port_standby == 1
+      unless on (instance) pvrdma_host_drained == 1
     for: 5m
     labels: {severity: warning}
     annotations:
@@ -85,7 +91,7 @@ groups:
       description: >-
         "pvrdma-ctl doctor PORT" names it.
   - alert: PvrdmaUplinkDown
-    expr: pvrdma_uplink_up == 0
+    expr: pvrdma_uplink_up == 0 unless on (instance) pvrdma_host_drained == 1
     for: 2m
     labels: {severity: warning}
     annotations:
@@ -94,7 +100,10 @@ groups:
         Traffic takes another uplink or TCP.  Native endpoints may be out of
         reach.
   - alert: PvrdmaFabricDropsRdma
-    expr: pvrdma_uplink_peer_unreachable == 1
+    expr: >-
+      pvrdma_uplink_peer_unreachable == 1
+      unless on (instance, host) pvrdma_peer_drained == 1
+      unless on (instance) pvrdma_host_drained == 1
     for: 5m
     labels: {severity: warning}
     annotations:
@@ -111,6 +120,45 @@ groups:
     annotations:
       summary: A queue pair has failed.
       description: The agent's log has the peer and the cause.
+  # Without "instance" an alert goes on when its VM migrates.
+  - alert: PvrdmaArrayLost
+    expr: max without (instance, array) (pvrdma_nvme_path_up) == 0
+    for: 1m
+    labels: {severity: critical}
+    annotations:
+      summary: A VM has lost its last path to an array.
+      description: >-
+        "pvrdma-ctl doctor PORT" on its host has the addresses and the cause.
+  - alert: PvrdmaPathLost
+    expr: max without (instance) (pvrdma_nvme_path_up) == 0
+    for: 5m
+    labels: {severity: warning}
+    annotations:
+      summary: A VM has lost a path to an array.
+      description: >-
+        "pvrdma-ctl doctor PORT" on its host has the cause.
+  - alert: PvrdmaArraySlow
+    expr: pvrdma_nvme_oldest_command_seconds > 5
+    labels: {severity: warning}
+    annotations:
+      summary: An array has not answered an I/O for over 5 s.
+      description: Check the array, and the fabric of that uplink.
+  - alert: PvrdmaDeviceCrashed
+    expr: >-
+      increase(pvrdma_port_device_crashes_total[10m]) > 0 or
+      pvrdma_port_device_crashes_total > 0 unless
+      last_over_time(pvrdma_port_device_crashes_total[1h] offset 10m)
+    labels: {severity: warning}
+    annotations:
+      summary: A VM's device has crashed, and its queue pairs have failed.
+      description: Report it with "journalctl -u pvrdma-vm@PORT".
+  - alert: PvrdmaDeviceStarved
+    expr: rate(pvrdma_port_cpu_wait_seconds_total[2m]) > 0.2
+    for: 5m
+    labels: {severity: warning}
+    annotations:
+      summary: A VM's device or gateway waits for a processor.
+      description: Move VMs away, or keep processors free of vCPUs.
   - alert: PvrdmaTrafficRelayed
     expr: pvrdma_port_relayed_qps > 0
     for: 15m

@@ -16,6 +16,7 @@
 #include "agent/connect/far-move.h"
 #include "agent/connect/far-wish.h"
 #include "agent/connect/marks.h"
+#include "agent/gateway/vm-paths.h"
 #include "agent/handlers.h"
 #include "agent/gateway/gateway-rows.h"
 #include "agent/peer/relay.h"
@@ -163,6 +164,13 @@ rows_sync(struct ovsdb_idl *idl, struct ovsdb_idl_txn *txn, const char *host)
     ports_in_use_sync(idl, host);
 }
 
+static void
+rows_read(const struct ovsdb_idl *idl)
+{
+    gateway_rows_read(idl);
+    vm_paths_read(idl);
+}
+
 /* Must be called before the first port is created. */
 void
 observers_init(void)
@@ -188,7 +196,7 @@ observers_init(void)
         .run = rows_run,
         .wait = rows_wait,
         .sync = rows_sync,
-        .read = gateway_rows_read,
+        .read = rows_read,
     };
 
     cluster.key = registry_get_key();

@@ -364,6 +364,7 @@ enum doorbells vm_port_get_doorbells(struct vm_device *);
 bool vm_port_can_offer(const struct vm_device *, const struct abi_caps *);
 void vm_port_claim(struct vm_device *);
 void vm_port_report(struct vm_device *);
+void vm_port_report_crash(struct vm_device *);
 void vm_port_explain_miss(struct vm_device *, uint64_t addr);
 void vm_port_review_ram(struct vm_device *);
 int vm_port_query(struct vm_device *);

@@ -22,7 +22,7 @@ from verbs_peer import connect, talk    # noqa: E402
 def parse(text):
     samples = [line.rsplit(" ", 1) for line in text.splitlines()
                if not line.startswith("#")]
-    result = {series: int(value) for series, value in samples}
+    result = {series: float(value) for series, value in samples}
     assert len(result) == len(samples), "a series occurs twice"
     return result
 

@@ -5,20 +5,18 @@
 usage: monitoring.py TEST...
 """
 import base64
-import json
 import os
 import re
-import subprocess
 import sys
 import tarfile
 from pathlib import Path
 
 from commands import attempt, on, run_tests, vsctl, wait_for
 from far import peer
+from prometheus import RULES, check_panels, make_test, promtool
 from verbs_peer import connect, talk
 
 FILES = Path(__file__).resolve().parents[3] / 'utilities/monitoring'
-RULES = FILES / 'prometheus-rules.yml'
 
 # The metric that makes each alert fire, and its values in promtool's notation.
 FAULTS = {
@@ -35,6 +33,11 @@ FAULTS = {
     'UplinkDown': ('uplink_up', '0x20'),
     'FabricDropsRdma': ('uplink_peer_unreachable', '1x20'),
     'QpsFail': ('port_failed_qps_total', '0+1x20'),
+    'ArrayLost': ('nvme_path_up', '1x17 0x2'),
+    'PathLost': ('nvme_path_up', '0x20'),
+    'ArraySlow': ('nvme_oldest_command_seconds', '6x20'),
+    'DeviceCrashed': ('port_device_crashes_total', '0+1x20'),
+    'DeviceStarved': ('port_cpu_wait_seconds_total', '0+15x20'),
     'TrafficRelayed': ('port_relayed_qps', '1x20'),
     'Retransmissions': ('port_tcp_retransmissions_total', '0+9000x20'),
     'RequestsRefused': ('port_refusals_total', '0+1x20'),
@@ -50,23 +53,6 @@ def scrape():
                 on('h1', 'ovs-appctl', 'pvrdma/metrics'))}
 
 
-def expect(series, minute, results):
-    """Returns a test in which each query has samples of these labels."""
-    return {'interval': '1m',
-            'input_series': [{'series': name, 'values': values}
-                             for name, values in series.items()],
-            'promql_expr_test': [
-                {'expr': query, 'eval_time': f'{minute}m', 'exp_samples': [
-                    {'labels': one, 'value': 1} for one in labels]}
-                for query, labels in results.items()]}
-
-
-def promtool(*tests):
-    Path('test.yml').write_text(json.dumps({'rule_files': [str(RULES)],
-                                            'tests': tests}))
-    subprocess.run(['promtool', 'test', 'rules', 'test.yml'], check=True)
-
-
 def test_rules():
     """A healthy host raises no alert, and each fault raises its own."""
     def firing(faults, *alerts):
@@ -74,40 +60,44 @@ def test_rules():
         for metric, values in faults:
             name = f'pvrdma_{metric}{{'
             series |= dict.fromkeys([one for one in series if name in one]
-                                    or [name + '}'], values)
-        return expect(series, 20, {
+                                    or [name + 'instance="h1"}'], values)
+        return make_test(series, 20, {
             'group by (alertname) (ALERTS{alertstate="firing"})':
             [f'{{alertname="Pvrdma{alert}"}}' for alert in alerts]})
 
     healthy = scrape()
     assert re.findall(r'alert: Pvrdma(\w+)', RULES.read_text()) == [*FAULTS]
     assert any('REM_ACCESS_ERR' in name for name in healthy)
-    counted = 'QpsFail', 'RequestsRefused', 'ProtocolViolated'
+    counted = ('QpsFail', 'RequestsRefused', 'ProtocolViolated',
+               'DeviceCrashed')
     promtool(firing([]),
              firing([(FAULTS[one][0], '1x20') for one in counted]),
              firing([(FAULTS[one][0], '_x15 1x5') for one in counted],
                     *counted),
              firing([FAULTS['PortDown'], ('port_standby', '1x20')]),
-             *(firing([fault], alert) for alert, fault in FAULTS.items()))
+             firing([('host_drained', '1x20'), ('peer_drained', '1x20'), *(
+                 FAULTS[one] for one in ('AgentDown', 'PeerUnreachable',
+                                         'PortDown', 'UplinkDown',
+                                         'FabricDropsRdma'))]),
+             *(firing([fault], alert, *['ArrayLost'] * (alert == 'PathLost'))
+               for alert, fault in FAULTS.items()))
 
 
 def test_dashboard():
-    """Each query has samples with the labels of its legend."""
     before = scrape()
     talk(*PAIR)
-    series = {name: f'{before.get(name, 0)} {value}'
-              for name, value in scrape().items()}
-    queries = []
-    dashboard = json.loads((FILES / 'grafana-dashboard.json').read_text())
-    for panel in dashboard['panels']:
-        for target in panel['targets']:
-            query = (target['expr'].replace('$instance', '.*')
-                     .replace('$__rate_interval', '2m'))
-            least = '> 0' if 'Bytes' in panel['title'] else '>= 0'
-            label = re.search(r'{{(\w+)}}', target['legendFormat'])[1]
-            queries.append(f'group(({query}) {least} unless on ({label}) '
-                           'vector(0))')
-    promtool(expect(series, 1, dict.fromkeys(queries, ['{}'])))
+    check_panels(before, scrape(), of_vms=False)
+
+
+def test_manual():
+    """It has each metric, and what to do for each alert."""
+    top = FILES.parents[1]
+    source = (top / 'vswitchd-plugin/agent/report/metrics.c').read_text()
+    names = re.findall(r'METRIC\(\w+, "(\w+)"', source)
+    page = (top / 'Documentation/ref/ovs-pvrdmad.8.rst').read_text()
+    assert names and [one for one in names if f'``{one}``' not in page] == []
+    page = (top / 'Documentation/howto/alerts.rst').read_text()
+    assert re.findall(r'``Pvrdma(\w+)``\n', page) == [*FAULTS]
 
 
 def install_bugtool():

@@ -85,8 +85,9 @@ cmd_host_list(struct ctl_context *ctx)
         pvctl_cell_string(ctx->table, host->hostname);
         pvctl_cell_nocopy(ctx->table, pvctl_host_address(host));
         pvctl_cell_string(ctx->table,
-                          !pvctl_host_alive(host->name) ? "dead"
-                          : host->drain ? "draining" : "alive");
+                          pvctl_host_alive(host->name)
+                          ? (host->drain ? "draining" : "alive")
+                          : (host->drain ? "drained" : "dead"));
         if (age >= 0) {
             pvctl_cell_integer(ctx->table, age / 1000);
         } else {

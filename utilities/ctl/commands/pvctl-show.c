@@ -153,9 +153,11 @@ show_host(struct ctl_context *ctx, const struct pvrec_host *host)
     if (age < 0) {
         ds_put_cstr(&ctx->output, "    dead: it never said that it lives\n");
     } else {
+        bool is_alive = pvctl_host_alive(host->name);
+
         escape_format(&ctx->output, "    %s, heard of %"PRId64" s ago%s\n",
-                      pvctl_host_alive(host->name) ? "alive" : "dead",
-                      age / 1000, host->drain ? ", draining" : "");
+                      is_alive ? "alive" : host->drain ? "drained" : "dead",
+                      age / 1000, is_alive && host->drain ? ", draining" : "");
     }
     PVREC_UPLINK_FOR_EACH_EQUAL (u, target, pvctl_indexes.uplink) {
         escape_format(&ctx->output, "    uplink %s of %s: %s port %"PRId64

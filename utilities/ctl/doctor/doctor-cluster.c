@@ -76,6 +76,23 @@ report_expired_peer(struct doctor *doctor, const struct json *host,
     return true;
 }
 
+/* Does the agent say 'fact' of the host 'peer'? */
+static bool
+is_said_of(const struct doctor *doctor, const struct json *peer,
+           const char *fact)
+{
+    const struct json *hosts = probe_get(doctor->health, "hosts", JSON_ARRAY);
+    const struct json *host = NULL;
+
+    for (size_t i = 0; (host = probe_get_element(hosts, i)); i++) {
+        if (!strcmp(probe_get_string(host, "name"),
+                    probe_get_string(peer, "name"))) {
+            return probe_get(host, fact, JSON_TRUE);
+        }
+    }
+    return false;
+}
+
 /* Reports on 'host', whose data and control port were probed by 'probes'. */
 static void
 report_peer(struct doctor *doctor, const struct json *host,
@@ -88,6 +105,12 @@ report_peer(struct doctor *doctor, const struct json *host,
         doctor_report(doctor, DOCTOR_FAIL, "peer",
                       "set external_ids:pvrdma-encap-ip on that host",
                       "%s has no valid address", name);
+        return;
+    }
+    if (is_said_of(doctor, host, "drained") && probes[0].error
+        && probes[1].error) {
+        doctor_report(doctor, DOCTOR_OK, "peer", NULL, "%s is drained, and "
+                      "does not answer", name);
         return;
     }
     for (int i = 0; i < 2; i++) {
@@ -125,24 +148,9 @@ report_peer(struct doctor *doctor, const struct json *host,
     }
 }
 
-/* Returns false if IPsec keeps the agent from the route's address. */
-static bool
-may_fall_back(const struct doctor *doctor, const struct json *peer)
-{
-    const struct json *hosts = probe_get(doctor->health, "hosts", JSON_ARRAY);
-    const struct json *host = NULL;
-
-    for (size_t i = 0; (host = probe_get_element(hosts, i)); i++) {
-        if (!strcmp(probe_get_string(host, "name"),
-                    probe_get_string(peer, "name"))) {
-            return !probe_get(host, "fixed_source", JSON_TRUE);
-        }
-    }
-    return true;
-}
-
 /* Probes the 'n' 'peers' as the agent reaches them: from this host's encap-ip,
- * and from the route's address if only that connects. */
+ * and from the route's address if only that connects, unless IPsec keeps the
+ * agent from that one. */
 static void
 probe_peers(const struct doctor *doctor, const struct json *peers[], size_t n,
             struct probe probes[])
@@ -161,7 +169,7 @@ probe_peers(const struct doctor *doctor, const struct json *peers[], size_t n,
         int error = probes[2 * i].error;
 
         if ((error == ETIMEDOUT || error == ENETUNREACH)
-            && may_fall_back(doctor, peers[i])
+            && !is_said_of(doctor, peers[i], "fixed_source")
             && probes[2 * i + 1].error && !source_address_is_default(
                 &own, probe_get_string(peers[i], "encap_ip"))) {
             probe_uninit(&probes[2 * i]);

@@ -7,6 +7,7 @@
 #include <config.h>
 
 #include <stdlib.h>
+#include <string.h>
 #include <unistd.h>
 
 #include "ctl/base/probe.h"
@@ -82,6 +83,27 @@ check_fences(struct doctor *doctor, const char *name,
     }
 }
 
+static void
+check_paths(struct doctor *doctor, const char *name, const struct json *paths)
+{
+    const struct shash_node **nodes = shash_sort(json_object(paths));
+
+    for (size_t i = 0; i < shash_count(json_object(paths)); i++) {
+        const char *array = nodes[i]->name;
+
+        if (strcmp(probe_get_string(paths, array), "live") != 0) {
+            doctor_report(doctor, DOCTOR_FAIL, "gateway", "mend the array or "
+                          "the way there; after ten minutes the guest must "
+                          "also connect again", "%s has lost its path to the "
+                          "array %s", name, array);
+        } else {
+            doctor_report(doctor, DOCTOR_OK, "gateway", NULL,
+                          "%s has a live path to the array %s", name, array);
+        }
+    }
+    free((void *) nodes);
+}
+
 /* Checks the port 'name', which the agent shows as 'port'.  Returns true if
  * the port is to reach an array by a gateway. */
 bool
@@ -96,6 +118,9 @@ doctor_check_gateways(struct doctor *doctor, const char *name,
 
     if (has_arrays) {
         check_arrays(doctor, name, json_object(arrays));
+    }
+    if (probe_get(port, "paths", JSON_OBJECT)) {
+        check_paths(doctor, name, probe_get(port, "paths", JSON_OBJECT));
     }
     if (probe_get_string(port, "handover")[0]) {
         doctor_report(doctor, DOCTOR_WARN, "gateway", NULL,

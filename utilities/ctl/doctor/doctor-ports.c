@@ -289,6 +289,19 @@ check_ipsec(struct doctor *doctor, const char *name, const struct json *port)
     sset_destroy(&seen);
 }
 
+static void
+check_crash(struct doctor *doctor, const char *name, const struct json *port)
+{
+    const long long int shown_s = 24LL * 60 * 60;
+    long long int age_s = probe_get_integer(port, "crash_age_s");
+
+    if (probe_get(port, "crash_age_s", JSON_INTEGER) && age_s < shown_s) {
+        doctor_report(doctor, DOCTOR_WARN, "vm", "report it with the log of "
+                      "pvrdma-vm", "%s: the device crashed %lld s ago, and "
+                      "the VM's QPs failed", name, age_s);
+    }
+}
+
 /* Lists the peers that the network's rules do not clearly pass.  A denial that
  * is obeyed is what the operator asked for. */
 static void
@@ -342,6 +355,7 @@ check_port(struct doctor *doctor, const char *name)
             check_native(doctor, name);
         }
         check_vm(doctor, name, port);
+        check_crash(doctor, name, port);
         check_rules(doctor, name, port);
         check_relays(doctor, name, port);
         check_ipsec(doctor, name, port);

@@ -447,6 +447,22 @@ put_turn(const struct rows *rows, const struct pvrec_port_binding *row,
                                                         : port->path.reason;
 }
 
+/* The last agent's stay until this one has read them. */
+static void
+set_lost_arrays(const struct rows *rows, const struct pvrec_port_binding *row,
+                const struct port *port)
+{
+    if (port->knows_lost_arrays
+        && ovsdb_idl_server_has_column(rows->idl,
+                                       &pvrec_port_binding_col_lost_arrays)) {
+        const char **arrays = sset_sort(&port->lost_arrays);
+
+        pvrec_port_binding_set_lost_arrays(row, arrays,
+                                           sset_count(&port->lost_arrays));
+        free((void *) arrays);
+    }
+}
+
 /* Makes the columns of 'row' that may change what 'port' is.  The generation
  * is for people, who see by it that the port was another one. */
 static void
@@ -472,6 +488,7 @@ set_binding(const struct rows *rows, const struct pvrec_port_binding *row,
     pvrec_port_binding_set_hw_version(row, port->options.hw_version);
     pvrec_port_binding_set_ids(row, port_ids_name(&port->options));
     pvrec_port_binding_set_options(row, &options);
+    set_lost_arrays(rows, row, port);
     smap_destroy(&options);
 }
 

@@ -18,6 +18,7 @@
 #include "agent/cm/cm-private.h"
 #include "agent/gateway/gateways.h"
 #include "agent/gateway/handover.h"
+#include "agent/gateway/vm-paths.h"
 #include "agent/path/path.h"
 #include "agent/peer/far-forms.h"
 #include "agent/peer/far-json.h"
@@ -530,6 +531,20 @@ redirect(struct cm_end *end, const struct port_msg_cm *msg, const char **hostp)
     return 0;
 }
 
+/* 'msg' is a request of 'end' to an array.  NVMe's private data begin with a
+ * format and the queue's number, of two bytes each. */
+static void
+note_array_request(const struct cm_end *end, const struct port_msg_cm *msg)
+{
+    const uint8_t *data = &msg->data[offsetof(struct cm_msg, private_data)];
+
+    if (session_is_trusted_vm(end->session)
+        && msg->data[offsetof(struct cm_msg, kind)] == CM_MSG_REQ) {
+        vm_paths_note_request(end->session->port, msg->peer_gid,
+                              data[2] || data[3], cm_hash_attempt(msg));
+    }
+}
+
 /* Sends 'msg', of 'end', on its way.  Returns 0; EAGAIN, with the name in
  * '*hostp', if a host is not reached yet; or another errno. */
 static int
@@ -542,6 +557,11 @@ route(struct cm_end *end, const struct port_msg_cm *msg, const char **hostp)
                      msg->peer_gid, PORT_QP_RC, NULL, &d);
     bool waits = d.dst && d.answer == PORT_ANSWER_WAITING;  /* For a host. */
     bool asks = !memcmp(msg->peer, nobody, sizeof nobody);
+
+    /* Policy refuses without an errno. */
+    if (asks && d.native && d.native->is_nvme && d.error) {
+        note_array_request(end, msg);
+    }
     if (asks && port->gateway_for) {
         return EACCES;
     } else if (asks && d.by_gateway) {
@@ -863,6 +883,7 @@ cm_run(void)
         retry(OWN_HOST);
     }
     handover_run();
+    vm_paths_run();
     if (time_msec() >= due) {
         retry(NULL);
         due = LLONG_MAX;
@@ -878,6 +899,7 @@ cm_wait(void)
     cm_native_wait();
     gateways_wait();
     handover_wait();
+    vm_paths_wait();
     if (due != LLONG_MAX) {
         poll_timer_wait_until(due);
     }

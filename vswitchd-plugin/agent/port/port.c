@@ -75,6 +75,7 @@ port_create(const char *name, uint32_t first_qpn)
     lease_space_init(&port->qps, first_qpn);
     backlog_init(&port->backlog);
     smap_init(&port->gateway_keys);
+    sset_init(&port->lost_arrays);
     return port;
 }
 
@@ -126,6 +127,7 @@ port_destroy(struct port *port, bool remove_socket)
     mobility_uninit(&port->mobility);
     rate_limit_uninit(&port->limit);
     separation_uninit(&port->separation);
+    sset_destroy(&port->lost_arrays);
     free(port->mark);
     free(port->host_nqns);
     free(port->options_key);

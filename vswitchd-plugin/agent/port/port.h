@@ -74,6 +74,8 @@ struct port {
     char *gateway_for;          /* As in struct path_port.  Such a port has no
                                  * Interface. */
     struct smap gateway_keys;   /* What agent/gateway tells other hosts. */
+    struct sset lost_arrays;    /* Addresses: agent/gateway/vm-paths.h. */
+    bool knows_lost_arrays;     /* It has read those of the database. */
 
     /* Configuration. */
     char *bridge;
@@ -151,6 +153,9 @@ struct port {
     struct traffic past[N_TRAFFIC];     /* Of sessions that ended. */
     struct port_failures failures;
     uint64_t n_gateway_failures;        /* Of its gateways that have ended. */
+    uint64_t n_crashes;         /* Of its VM's device... */
+    long long int crashed_at;   /* ...the last at this time_msec(). */
+    uint64_t waited_ns;         /* For a processor: report/cpu-wait.h. */
     uint64_t n_retransmissions; /* Of TCP, on its streams to other hosts. */
     uint64_t n_replaced;        /* Such streams that got a successor. */
     char outdated[160];         /* The last refusal of port/outdated.h... */

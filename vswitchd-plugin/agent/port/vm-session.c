@@ -10,6 +10,7 @@
 
 #include "agent/port/session.h"
 #include "agent/uplink/roce-uplinks.h"
+#include "agent/util/history.h"
 #include "openvswitch/vlog.h"
 #include "timeval.h"
 #include "util.h"
@@ -192,6 +193,16 @@ vm_session_end(struct session *s)
     }
 }
 
+static void
+note_crash(struct session *s)
+{
+    s->vm->has_crashed = true;
+    s->port->n_crashes++;
+    s->port->crashed_at = time_msec();
+    VLOG_WARN_RL(&rl, "%s: %s", s->port->name, VM_SESSION_CRASHED);
+    history_add("%s: %s", s->port->name, VM_SESSION_CRASHED);
+}
+
 /* Handles VM_STATE from 's'. */
 void
 vm_session_handle_state(struct session *s, const struct port_msg_hdr *hdr,
@@ -218,6 +229,10 @@ vm_session_handle_state(struct session *s, const struct port_msg_hdr *hdr,
                      (long int) s->pid, problem);
     }
 
+    if (hdr->flags & PORT_VM_CRASHED && !s->vm->has_crashed) {
+        note_crash(s);
+    }
+
     bool was_running = s->vm->presence == PORT_VM_RUNS;
     s->vm->presence = msg->presence;
     if (msg->presence == PORT_VM_RUNS && !was_running) {
@@ -225,7 +240,7 @@ vm_session_handle_state(struct session *s, const struct port_msg_hdr *hdr,
     }
     s->vm->device_version = msg->device_version;
     s->vm->waking = hdr->flags & PORT_VM_WAKING_MASK;
-    s->vm->lacks = hdr->flags & ~PORT_VM_WAKING_MASK;
+    s->vm->lacks = hdr->flags & ~(PORT_VM_WAKING_MASK | PORT_VM_CRASHED);
     memcpy(s->vm->problem, problem, sizeof problem);
     vm_session_check_port(s->port);
 }

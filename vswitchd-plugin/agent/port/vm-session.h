@@ -25,7 +25,11 @@
 struct port;
 struct session;
 
+#define VM_SESSION_CRASHED \
+    "the VM's device has crashed and was started again, so its QPs have failed"
+
 struct vm_session {
+    bool has_crashed;           /* Its predecessor has. */
     bool takes_port;            /* It knows VM_PORT. */
     bool leaves;                /* Its VM_LEAVE was accepted. */
     long long int held_at;      /* time_msec() when that last held a QP. */

@@ -13,6 +13,7 @@
 #include "agent/cluster/remote-ports.h"
 #include "agent/gateway/gateway-rows.h"
 #include "agent/gateway/gateways.h"
+#include "agent/gateway/vm-paths.h"
 #include "agent/path/array-sources.h"
 #include "agent/port/registry.h"
 #include "agent/port/session.h"
@@ -22,6 +23,7 @@
 #include "common/value.h"
 #include "openvswitch/dynamic-string.h"
 #include "openvswitch/json.h"
+#include "sset.h"
 #include "timeval.h"
 
 /* How long a failure is shown. */
@@ -50,6 +52,7 @@ link_to_json(const struct gateway_link *link)
     put_int(json, "array_port", link->port);
     put_int(json, "queue", link->queue);
     put_int(json, "qpn", link->qpn);
+    put_int(json, "oldest_s", link->oldest_s);
     return json;
 }
 
@@ -140,6 +143,38 @@ add_local_gateways(struct json *array, const struct port *vm)
     free((void *) all);
 }
 
+/* Returns an object with "live" or "lost" for each path of 'vm'. */
+struct json *
+gateway_report_paths(const struct port *vm)
+{
+    struct json *json = json_object_create();
+    struct sset live = SSET_INITIALIZER(&live);
+    const char *array = NULL;
+
+    if (vm->for_vm && !port_stands_by(vm)) {
+        SSET_FOR_EACH (array, &vm->lost_arrays) {
+            json_object_put_string(json, array, "lost");
+        }
+        vm_paths_find_live(vm, &live);
+    }
+    SSET_FOR_EACH (array, &live) {
+        json_object_put_string(json, array, "live");
+    }
+    sset_destroy(&live);
+    return json;
+}
+
+static void
+put_unless_empty(struct json *object, const char *name, struct json *json)
+{
+    if (json->type == JSON_ARRAY ? json_array_size(json)
+                                 : shash_count(json_object(json))) {
+        json_object_put(object, name, json);
+    } else {
+        json_destroy(json);
+    }
+}
+
 /* A gateway is shown with its VM's port, or with its own if this host does not
  * have that. */
 void
@@ -165,11 +200,8 @@ gateway_report_put(struct json *object, const struct port *port)
             add_remote_gateways(array, s);
         }
     }
-    if (json_array_size(array)) {
-        json_object_put(object, "gateways", array);
-    } else {
-        json_destroy(array);
-    }
+    put_unless_empty(object, "gateways", array);
+    put_unless_empty(object, "paths", gateway_report_paths(port));
 }
 
 static const struct json *
@@ -213,6 +245,18 @@ format_gateway(struct ds *ds, const struct json *json)
     }
 }
 
+static void
+format_paths(struct ds *ds, const struct shash *paths)
+{
+    const struct shash_node **nodes = shash_sort(paths);
+
+    for (size_t i = 0; i < shash_count(paths); i++) {
+        ds_put_format(ds, "  path to array %s: %s\n", nodes[i]->name,
+                      json_string(nodes[i]->data));
+    }
+    free((void *) nodes);
+}
+
 void
 gateway_report_format(struct ds *ds, const struct json *object)
 {
@@ -221,6 +265,9 @@ gateway_report_format(struct ds *ds, const struct json *object)
     if (get(object, "gateway_for")) {
         ds_put_format(ds, "  the NVMe gateway of %s\n",
                       json_string(get(object, "gateway_for")));
+    }
+    if (get(object, "paths")) {
+        format_paths(ds, json_object(get(object, "paths")));
     }
     for (size_t i = 0; array && i < json_array_size(array); i++) {
         format_gateway(ds, json_array_at(array, i));

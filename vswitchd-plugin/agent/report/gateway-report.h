@@ -12,6 +12,7 @@ struct ds;
 struct json;
 struct port;
 
+struct json *gateway_report_paths(const struct port *vm);
 void gateway_report_put(struct json *object, const struct port *);
 void gateway_report_format(struct ds *, const struct json *object);
 void gateway_report_arrays(const struct port *, struct json *arrays,

@@ -53,6 +53,7 @@ hosts_to_json(void)
 
         json_object_put_string(json, "name", host->name);
         json_object_put_string(json, "encap_ip", host->encap_ip);
+        json_object_put(json, "drained", json_boolean_create(host->drained));
         put_int(json, "encap_port", host->data_port);
         json_object_put(json, "fixed_source", json_boolean_create(
             sources_is_fixed(host->encap_ip, host->data_port)));

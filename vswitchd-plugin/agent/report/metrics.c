@@ -31,6 +31,8 @@
 #include "agent/port/registry.h"
 #include "agent/port/session.h"
 #include "agent/port/vm-session.h"
+#include "agent/report/cpu-wait.h"
+#include "agent/report/gateway-report.h"
 #include "agent/report/qp-failures.h"
 #include "agent/report/report.h"
 #include "agent/report/usage.h"
@@ -40,14 +42,18 @@
 #include "common/appctl.h"
 #include "common/escape.h"
 #include "common/expiry.h"
+#include "common/value.h"
 #include "openvswitch/dynamic-string.h"
+#include "openvswitch/json.h"
 #include "openvswitch/shash.h"
+#include "simap.h"
 #include "util.h"
 
 /* Identifier, name and help of each metric.  A name that ends in "_total" is
  * a counter, any other a gauge. */
 #define METRICS                                                             \
     METRIC(UP, "up", "1 if the agent answers.")                             \
+    METRIC(DRAINED, "host_drained", "1 if this host is drained.")           \
     METRIC(BUILD, "build_info", "The agent's version, as a label.")         \
     METRIC(CONFIG, "config_loaded",                                         \
            "1 if the agent has read the Open_vSwitch database.")            \
@@ -61,6 +67,7 @@
            "Time until the certificate expires; 0 or less afterwards.")     \
     METRIC(PEER, "peer_connected",                                          \
            "1 if a control connection to the host is open.")                \
+    METRIC(PEER_DRAINED, "peer_drained", "1 if the host is drained.")       \
     METRIC(PEER_UNREACHABLE, "peer_unreachable",                            \
            "1 if the agent knows that it cannot reach the host.")           \
     METRIC(PEER_BLOCKED, "peer_data_blocked",                               \
@@ -122,6 +129,14 @@
            "NVMe queues of the port's gateways on this host.")               \
     METRIC(GATEWAY_FAILURES, "port_gateway_failures_total",                 \
            "Queues that its gateways have refused or lost, and crashes.") \
+    METRIC(CRASHES, "port_device_crashes_total",                            \
+           "Crashes of the VM's device.")                                   \
+    METRIC(CPU_WAIT, "port_cpu_wait_seconds_total",                         \
+           "Time in which a thread waited for a processor.")                \
+    METRIC(NVME_UP, "nvme_path_up",                                         \
+           "1 if the VM's path to the array is live, 0 if it is lost.")     \
+    METRIC(NVME_OLDEST, "nvme_oldest_command_seconds",                      \
+           "Age of the oldest I/O that the array has not answered.")        \
     METRIC(UPLINK_UP, "uplink_up", "1 if the uplink is up.")                \
     METRIC(UPLINK_ACTIVE, "uplink_active",                                  \
            "1 if new channels use the uplink.")                             \
@@ -204,13 +219,18 @@ put(struct page *page, enum metric metric, uint64_t value)
 }
 
 static void
+put_seconds(struct page *page, enum metric metric, uint64_t ns)
+{
+    ds_put_format(&page->samples[metric], "%s{%s} %.3f\n",
+                  metrics[metric].name, ds_cstr(&page->labels), ns / 1e9);
+}
+
+static void
 put_rate_limit(struct page *page, const struct rate_limit *limit)
 {
     if (limit->rate) {
         put(page, M_RATE, limit->rate / CHAR_BIT);
-        ds_put_format(&page->samples[M_RATE_WAIT], "%s{%s} %.3f\n",
-                      metrics[M_RATE_WAIT].name, ds_cstr(&page->labels),
-                      rate_limit_get_waited_ns(limit) / 1e9);
+        put_seconds(page, M_RATE_WAIT, rate_limit_get_waited_ns(limit));
     }
 }
 
@@ -376,7 +396,78 @@ put_gateway(struct page *page, const struct port *port)
     if (port->path.for_vm) {
         put(page, M_GATEWAY_QUEUES, n_queues);
         put(page, M_GATEWAY_FAILURES, n_failures);
+        put(page, M_CRASHES, port->n_crashes);
     }
+}
+
+static void
+put_cpu_wait(struct page *page, const struct port *port)
+{
+    size_t length = page->labels.length;
+    struct session *s = NULL;
+
+    if (!port->path.for_vm && !port->gateway_for) {
+        return;
+    }
+    LIST_FOR_EACH (s, node, &port->sessions) {
+        if (s->vm || port->gateway_for) {
+            cpu_wait_sample(s);
+        }
+    }
+    add_label(page, "process", port->gateway_for ? "gateway" : "device");
+    put_seconds(page, M_CPU_WAIT, port->waited_ns);
+    ds_truncate(&page->labels, length);
+}
+
+static void
+put_nvme_paths(struct page *page, const struct port *port)
+{
+    struct json *paths = gateway_report_paths(port);
+    size_t length = page->labels.length;
+    const struct shash_node *node = NULL;
+
+    SHASH_FOR_EACH (node, json_object(paths)) {
+        add_label(page, "array", node->name);
+        put(page, M_NVME_UP, !strcmp(json_string(node->data), "live"));
+        ds_truncate(&page->labels, length);
+    }
+    json_destroy(paths);
+}
+
+/* A gateway's host reports for its VM, wherever that is.  A retiring gateway
+ * has the VM, the uplink and the array of its successor. */
+static void
+put_nvme_commands(struct page *page)
+{
+    struct simap oldest = SIMAP_INITIALIZER(&oldest);   /* By the labels. */
+    const struct simap_node *node = NULL;
+    const struct gateway *g = NULL;
+
+    HMAP_FOR_EACH (g, node, gateways_get_all()) {
+        for (uint32_t i = 0; i < g->process.status->n_links; i++) {
+            const struct gateway_link *link = &g->process.status->links[i];
+            char text[INET6_ADDRSTRLEN];
+            struct in6_addr array;
+
+            memcpy(&array, link->route.array, sizeof array);
+            value_format_ip(&array, text);
+            ds_clear(&page->labels);
+            add_label(page, "switch", g->bridge);
+            add_label(page, "port", g->vm);
+            add_label(page, "array", text);
+            add_label(page, "uplink", g->uplink);
+
+            const char *key = ds_cstr(&page->labels);
+            simap_put(&oldest, key, MAX(simap_get(&oldest, key),
+                                        link->oldest_s));
+        }
+    }
+    SIMAP_FOR_EACH (node, &oldest) {
+        ds_clear(&page->labels);
+        ds_put_cstr(&page->labels, node->name);
+        put(page, M_NVME_OLDEST, node->data);
+    }
+    simap_destroy(&oldest);
 }
 
 static void
@@ -401,6 +492,8 @@ put_port(struct page *page, struct port *port)
     put_sessions(page, port);
     put_vm_processes(page, port);
     put_gateway(page, port);
+    put_cpu_wait(page, port);
+    put_nvme_paths(page, port);
     if (port->path.roce_uplink && port->for_vm) {
         put_roce(page, port);
     }
@@ -465,6 +558,7 @@ put_host(struct page *page, const struct ovs_view *view)
     put(page, M_CONFIG, ovs_view_is_complete(view));
     put(page, M_DATABASE, cluster_is_connected());
     put(page, M_WRITES, cluster_get_problem() != NULL);
+    put(page, M_DRAINED, remote_hosts_get_own_drain() != HOST_DRAIN_NO);
     put_missing(page, "ovs-pvrdma-tap", tap_device_get_problem());
     add_label(page, "version", PVRDMA_AGENT_VERSION);
     put(page, M_BUILD, 1);
@@ -474,6 +568,7 @@ put_host(struct page *page, const struct ovs_view *view)
         ds_clear(&page->labels);
         add_label(page, "host", host->name);
         put(page, M_PEER, peers_is_up(host->name));
+        put(page, M_PEER_DRAINED, host->drained);
         put(page, M_PEER_UNREACHABLE, host->path.unreachable || error);
         put(page, M_PEER_BLOCKED, error && error != EMSGSIZE);
         put(page, M_PEER_MTU, error == EMSGSIZE);
@@ -570,6 +665,7 @@ run_metrics(struct unixctl_conn *conn, int argc OVS_UNUSED,
         put_uplink(&page, uplinks_get(i));
     }
     put_roce_uplinks(&page);
+    put_nvme_commands(&page);
     for (int i = 0; i < N_METRICS; i++) {
         const char *name = metrics[i].name;
 

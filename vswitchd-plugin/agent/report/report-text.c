@@ -345,6 +345,10 @@ report_format_show(const struct json *json, struct ds *ds)
         }
         format_port(port, ds);
         format_calls(port, ds);
+        if (get(port, "crash_age_s")) {
+            ds_put_format(ds, "  its device crashed %"PRId64" s ago\n",
+                          get_int(port, "crash_age_s"));
+        }
         roce_report_format(ds, port);
         gateway_report_format(ds, port);
         FOR_EACH_ELEMENT (session, get(port, "sessions")) {

@@ -505,6 +505,10 @@ report_show(const struct port *only)
             report_put_calls(json, sorted[i]);
             roce_report_put(json, sorted[i]);
             gateway_report_put(json, sorted[i]);
+            if (sorted[i]->n_crashes) {
+                put_int(json, "crash_age_s",
+                        (time_msec() - sorted[i]->crashed_at) / 1000);
+            }
             if (only && port_is_of_pod(only)) {
                 json_object_put(json, "published", json_boolean_create(
                     cluster_has_port(only->bridge, only->name)));

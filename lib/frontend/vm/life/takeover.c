@@ -29,6 +29,7 @@ succession_go_on(struct vm_device *dev)
     migration_fail_stale(dev);
     if (s->origin != ORIGIN_SAVED) {
         state_recover(dev);
+        vm_port_report_crash(dev);
     }
     if (s->origin == ORIGIN_LOST) {
         interrupt_event(dev, EVENT_DEVICE_FATAL, 1);

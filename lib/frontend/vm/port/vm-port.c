@@ -165,9 +165,8 @@ describe_deaths(uint8_t lacks, char text[VM_PROBLEM_SIZE])
              n ? "migrate the VM or shut it down, and restart pvrdma-vm" : "");
 }
 
-/* Tells the agent the version in use and what the operator has to mend. */
-void
-vm_port_report(struct vm_device *dev)
+static void
+report(struct vm_device *dev, uint8_t news)
 {
     char hca[VM_PROBLEM_SIZE], roce[VM_PROBLEM_SIZE], deaths[VM_PROBLEM_SIZE];
     const char *const problems[] = { deaths, dev->ram_problem, hca, roce,
@@ -190,7 +189,22 @@ vm_port_report(struct vm_device *dev)
         snprintf(all + n, sizeof all - n, "%s%s",
                  n && problems[i][0] ? ". " : "", problems[i]);
     }
-    device_report_vm(dev->core, dev->common_version, waking | dev->lacks, all);
+    device_report_vm(dev->core, dev->common_version,
+                     waking | dev->lacks | news, all);
+}
+
+/* Tells the agent the version in use and what the operator has to mend. */
+void
+vm_port_report(struct vm_device *dev)
+{
+    report(dev, 0);
+}
+
+/* The same, and that the device's last process has crashed. */
+void
+vm_port_report_crash(struct vm_device *dev)
+{
+    report(dev, PORT_VM_CRASHED);
 }
 
 /* An access to bus address 'addr' has failed.  If the guest has RAM there,
