@@ -54,6 +54,7 @@ VLOG_DEFINE_THIS_MODULE(pvrdma_ctl);
 
 static struct ovsdb_idl *the_idl;       /* For pvrdma_ctl_exit(). */
 static struct ovsdb_idl_txn *the_txn;
+static bool has_changed;                /* Or would have, in a dry run. */
 
 /* How "list" and friends find rows by a name. */
 static const struct ctl_table_class tables[PVREC_N_TABLES] = {
@@ -260,10 +261,10 @@ run_commands(struct ctl_command *commands, size_t n, struct ovsdb_idl *idl,
         }
     }
     if (done && pvctl_options.wait_hosts) {
-        const struct pvrec_global *global = pvctl_global(&ctx);
-
-        pvrec_global_verify_cfg(global);
-        pvrec_global_set_cfg(global, global->cfg + 1);
+        /* It is forced only without commands, so that it hides from nobody
+         * whether they have changed something. */
+        ovsdb_idl_txn_increment(txn, &pvctl_global(&ctx)->header_,
+                                &pvrec_global_col_cfg, !n);
     }
     ctl_context_done(&ctx, NULL);
     return done;
@@ -339,7 +340,8 @@ check_status(enum ovsdb_idl_txn_status status, const struct ovsdb_idl_txn *txn)
 }
 
 /* Lets the commands print into 'commands', and commits.  Returns false, with
- * nothing done, if that has to be repeated. */
+ * nothing done, if that has to be repeated.  Stores the configuration that
+ * hosts are to be waited for in '*cfgp', if there is a new one. */
 static bool
 transact(const char *args, struct ctl_command *commands, size_t n,
          struct ovsdb_idl *idl, int64_t *cfgp)
@@ -360,12 +362,13 @@ transact(const char *args, struct ctl_command *commands, size_t n,
     done = run_commands(commands, n, idl, txn, symtab);
     if (done) {
         check_symbols(symtab);
-        if (pvctl_options.wait_hosts) {
-            const struct pvrec_global *global = pvrec_global_first(idl);
 
-            *cfgp = global ? global->cfg : 0;
+        enum ovsdb_idl_txn_status status = ovsdb_idl_txn_commit_block(txn);
+        done = check_status(status, txn);
+        has_changed = has_changed || (n && status == TXN_SUCCESS);
+        if (status == TXN_SUCCESS && pvctl_options.wait_hosts) {
+            *cfgp = ovsdb_idl_txn_get_increment_new_value(txn);
         }
-        done = check_status(ovsdb_idl_txn_commit_block(txn), txn);
     }
     if (done) {
         guard_report();
@@ -419,7 +422,7 @@ static void
 print_output(struct ctl_command *commands, size_t n)
 {
     if (pvctl_wants_json()) {
-        json_output_print(commands, n);
+        json_output_print(commands, n, has_changed);
     }
     for (struct ctl_command *c = commands; c < &commands[n]; c++) {
         char *text = escape_string(ds_cstr(&c->output), TEXT_LINES);
@@ -531,10 +534,9 @@ wait_for_hosts(struct ovsdb_idl *idl, int64_t cfg)
     }
 }
 
-/* Hosts acknowledge a change together with the ports that they realised for
- * it.  A second round has each host see the others' ports. */
-static void
-wait_for_realised_ports(struct ctl_command *commands, struct ovsdb_idl *idl)
+/* Returns a new configuration that is the same as the last. */
+static int64_t
+renew_cfg(struct ctl_command *commands, struct ovsdb_idl *idl)
 {
     unsigned int seqno = ovsdb_idl_get_seqno(idl);
     int64_t cfg = 0;
@@ -546,7 +548,7 @@ wait_for_realised_ports(struct ctl_command *commands, struct ovsdb_idl *idl)
         }
         seqno = ovsdb_idl_get_seqno(idl);
     }
-    wait_for_hosts(idl, cfg);
+    return cfg;
 }
 
 /* A conversion begins with "init". */
@@ -595,6 +597,9 @@ run_all(const char *args, struct ctl_command *commands, size_t n)
             poll_block();
         }
     }
+    if (pvctl_options.wait_hosts && !pvctl_options.dry_run && !cfg) {
+        cfg = renew_cfg(commands, idl);
+    }
     deadline_describe(xstrdup(
         "the commands have run, but their output is incomplete; check the "
         "program that reads it, or raise --timeout"));
@@ -604,8 +609,11 @@ run_all(const char *args, struct ctl_command *commands, size_t n)
             "the change is stored, but %s has not shown whether the hosts "
             "have acted on it; check that its servers run", pvctl_options.db));
         wait_for_hosts(idl, cfg);
+
+        /* Hosts acknowledge a change together with the ports that they have
+         * realised for it.  A second round has each see the others' ports. */
         if (outcome_hosts_define(idl)) {
-            wait_for_realised_ports(commands, idl);
+            wait_for_hosts(idl, renew_cfg(commands, idl));
         }
         if (!outcome_check(idl)) {
             pvrdma_ctl_exit(EXIT_FAILURE);
@@ -644,7 +652,7 @@ init_local(int argc, char *argv[])
     if (!pvctl_options.local.schema) {
         pvctl_options.local.schema = default_schema();
     }
-    problem = pvctl_local_init(&pvctl_options.local);
+    problem = pvctl_local_init(&pvctl_options.local, &has_changed);
     if (problem) {
         ctl_fatal("init-local: %s", problem);
     }
@@ -684,7 +692,8 @@ main(int argc, char *argv[])
                && shash_is_empty(&command_options)) {
         exit(doctor_main(argc - optind, argv + optind,
                          pvctl_options.db == local_db ? NULL
-                                                      : pvctl_options.db));
+                                                      : pvctl_options.db,
+                         NULL));
     }
     if (optind < argc && (!strcmp(argv[optind], "host-join")
                           || !strcmp(argv[optind], "host-leave"))) {

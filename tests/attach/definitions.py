@@ -86,6 +86,16 @@ def refusals(bed):
     h1.sh('pvrdma-ctl port-del dvs0 taken')
 
 
+def changes(host, line):
+    """Runs 'line' after a dry run, which has to agree with it."""
+    dry, real = (json.loads(host.sh(
+        line.replace('ctl', 'ctl -f json') + more + ' 2>/dev/null'))
+        for more in (' --dry-run', ''))
+    want(dry['changed'] == real['changed']
+         == any(text[0] in '+-' for text in dry['lines']), (dry, real))
+    return real['changed']
+
+
 @case('undo', 'libvirt - vm-detach takes back all, and nothing else',
       after='join')
 def undo(bed):
@@ -99,7 +109,7 @@ def undo(bed):
         want(re.search(r'^\+port my-vm .*ip=10.0.0.8', text, re.M)
              and '+    <access mode="shared"/>' in text
              and 'secret' not in text, text)
-        h1.sh(attach)
+        want(changes(h1, attach), 'no change')
         xml, export = state(h1, name)
         want("slot='0x11'" in xml and 'vhost-user-fs-pci' in xml
              and "='private'" not in xml and "passwd='secret'" in xml, xml)
@@ -108,10 +118,11 @@ def undo(bed):
         for word in f'host={own},*', 'vlan=5', 'ip=10.0.0.8/24', 'dhcp=true':
             want(word in export, f'{word} is not in\n{export}')
         with unchanged(h1, name):
-            h1.sh(attach)
+            want(not changes(h1, attach), 'a change')
             h1.refuses(attach + ' --port other', 'attached to port my-vm')
             want('-port my-vm' in h1.sh(detach + ' --dry-run'), 'no port')
-        json.loads(h1.sh(detach.replace('ctl', 'ctl -f json')))
+        want(changes(h1, detach), 'no change')
+        want(not changes(h1, detach + ' --if-exists'), 'a change')
         want_same(h1.xml(name), before)
 
         # The owner's edits stay, and so does what they need.

@@ -101,6 +101,22 @@ uplink-set s h d priority=1; uplink-unset s h d priority;
 uplink-del s h d; port-del s p; portgroup-del s g; switch-del-host s h;
 host-del h; switch-del s; cdi'''
 
+CHANGES = '''--may-exist switch-add s; --may-exist switch-add-host s h;
+switch-set s path=tcp; apply other.pvrdma;
+--may-exist portgroup-add s g; portgroup-set s g max-qp=5;
+--may-exist port-add s p group=g; portgroup-unset s g max-qp;
+port-set s p max-cq=2; port-unset s p max-cq; --may-exist uplink-add s h d;
+--may-exist native-add s 10.0.0.1; host-drain h;
+--end-traffic host-drain h; host-undrain h;
+set-connection ptcp:0:127.0.0.1; del-connection; set-ssl /k /c /a; del-ssl;
+set Host h hostname=x; add Host h external_ids a=b;
+remove Host h external_ids a; --if-exists native-del s 10.0.0.1;
+uplink-set s h d priority=1; uplink-unset s h d priority;
+--if-exists uplink-del s h d; --if-exists port-del s p;
+--if-exists portgroup-del s g; --if-exists switch-del-host s h;
+--if-exists host-del h; --if-exists switch-del s;
+--wait=hosts --may-exist switch-add t'''
+
 
 def write_file():
     with open('other.pvrdma', 'w') as file:
@@ -170,17 +186,29 @@ def every_command():
         name = line.split(',')[1]
         assert name in walked, 'add %s to COMMANDS' % name
 
-    assert query('switch-add a -- port-add a p') == {}
+    assert query('switch-add a -- port-add a p') == {'changed': True}
     ports = query('port-list')
     assert ports['data'][0][:2] == ['a', 'p']
-    assert query('switch-add b -- port-list') == ports
+    assert query('switch-add b -- port-list') == ports | {'changed': True}
     assert query('show')['ports'] == ports
     lines = ctl('-f json port-list -- get Port p name -- sync -- port-list')
-    assert list(map(json.loads, lines.splitlines())) == [ports, 'p', ports]
+    same = ports | {'changed': False}
+    assert list(map(json.loads, lines.splitlines())) == [same, 'p', same]
     lines = ctl('-f json --oneline comment -- port-list').splitlines()
     assert [json.loads(line) for line in lines] == [{}, ports]
     stores(r"""set Switch a 'external_ids={"k 1"="a\"b, c", n="5"}'""",
            'Switch a external_ids', {'k 1': 'a"b, c', 'n': '5'})
+
+
+def changes():
+    """A dry run knows of a change, and a repetition makes none."""
+    write_file()
+    ctl('init-local')
+    assert query('init-local') == {'changed': False}
+    ctl('create Host name=h')
+    for line in CHANGES.split(';'):
+        told = [query(dry + line)['changed'] for dry in ('--dry-run ', '') * 2]
+        assert told == [True, True, False, False], (line, told)
 
 
 def late_reader():

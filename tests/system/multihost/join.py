@@ -125,6 +125,10 @@ def test_lab():
     findings = json.loads(attempt(*words('-f json --switch=dvs0 host-join '
                                          '10.1.0.1'), host='h2').stdout)
     assert findings[0]['status'] == 'ok' and state('h2') == joined
+    assert findings[0]['changed'] is False
+    for line, changed in ((JOIN, 'false'), (JOIN + ' --switch=new', 'true'),
+                          ('host-leave', 'true')):
+        ctl('h2', '-f json --dry-run ' + line, f'{{"changed":{changed}}}')
     refused('h2', ('host-join 10.1.0.254', 'host-leave'),
             (JOIN + ' --name=h3', 'system-id h2 already'))
     ctl('h2', 'host-leave --dry-run', 'would leave')

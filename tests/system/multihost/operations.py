@@ -57,8 +57,9 @@ def test_in_use():
         wait_for('the pair', lambda: ctl('list Live_Path'))
         refused('apply -', 'port vm2 of', '--end-traffic', data=without)
         assert 'traffic of port vm2' in ctl('--dry-run apply -', data=without)
-        assert dry_json('port-del dvs0 vm2') == {'codes': ['port-in-use']}
-        assert dry_json('port-add dvs0 vm3') == {}
+        assert dry_json('port-del dvs0 vm2') == {'changed': True,
+                                                 'codes': ['port-in-use']}
+        assert dry_json('port-add dvs0 vm3') == {'changed': True}
         ctl('--wait=hosts apply -', data=text.replace('storage', 'disks')
             .replace('=20', '=30') + 'port vm3 host=h1\n')
         assert ports('h1') == ['vm1', 'vm3']

@@ -30,7 +30,7 @@ const struct ctl_command_syntax attach_commands[] = {
     { "vm-attach", 0, INT_MAX, "SWITCH DOMAIN [SETTING]...", refuse_company,
       NULL, NULL, "--connect=,--port=,--slot=", RW },
     { "vm-detach", 0, INT_MAX, "[SWITCH] DOMAIN", refuse_company, NULL, NULL,
-      "--connect=,--port=", RW },
+      "--connect=,--port=,--if-exists", RW },
     { NULL, 0, 0, NULL, NULL, NULL, NULL, NULL, RO },
 };
 

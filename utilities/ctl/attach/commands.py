@@ -12,8 +12,8 @@ import re
 import shlex
 import signal
 from pathlib import Path
-from typing import NoReturn, Optional
-from xml.dom.minidom import Element
+from typing import NoReturn, Optional, cast
+from xml.dom.minidom import Element, Node
 
 from . import PORT_NAME, Error, complain, mark, printable, reason, run, undo
 from . import placement, ram, xmltree
@@ -44,6 +44,8 @@ def parse(command: str, words: list[str]) -> argparse.Namespace:
     else:
         add('--end-traffic', action='store_true',
             help='delete the port even while it is in use')
+        add('--if-exists', action='store_true',
+            help='accept a domain without the device')
 
     split = words.index('--')
     options, before = parser.parse_known_args(words[:split])
@@ -68,10 +70,31 @@ def warn(text: str) -> None:
     complain('pvrdma-ctl', f'warning: {text}')
 
 
+def rank(node: Node) -> tuple[str, list[tuple[str, str]]]:
+    is_controller = isinstance(node, Element) and node.tagName == 'controller'
+    return (xmltree.untyped(node).nodeName,
+            sorted(xmltree.attributes(xmltree.untyped(node)).items())
+            if is_controller else [])
+
+
+def normalize(element: Element) -> Element:
+    """Returns a copy without what libvirt decides when it stores a domain: the
+    order of kinds and of controllers, and a controller's model and chassis."""
+    copy = xmltree.untyped(element).cloneNode(False)
+    for child in sorted(element.childNodes, key=rank):
+        if not isinstance(child, Element):
+            copy.appendChild(child.cloneNode(False))
+        elif element.tagName != 'controller' or not (
+                child.tagName == 'model' or child.hasAttribute('chassis')):
+            copy.appendChild(normalize(child))
+    return cast(Element, copy)
+
+
 def difference(old: Element, new: Element) -> list[str]:
     """Has no context lines, since those might show passwords."""
-    lines = difflib.unified_diff(xmltree.to_text(old).splitlines(),
-                                 xmltree.to_text(new).splitlines(), n=0)
+    lines = difflib.unified_diff(
+        xmltree.to_text(normalize(old)).splitlines(),
+        xmltree.to_text(normalize(new)).splitlines(), n=0)
     return [line for line in list(lines)[2:] if not line.startswith('@@')]
 
 
@@ -80,6 +103,7 @@ class Command:
         self.bindir = bindir
         self.options = options
         self.lines: list[str] = []      # For the standard output.
+        self.changes = True
         self.displacement = ''          # Why the best place is not free.
         self.losses: list[str] = []     # What the device costs the VM.
         self.domain = Domain(options.connect, options.domain)
@@ -173,8 +197,10 @@ class Command:
     def attach_old_port(self) -> None:
         self.port.check_settings(self.options.settings)
         root = self.with_device(self.port.companion())
+        lines = difference(self.root, root)
+        self.changes = bool(lines)
         if self.options.dry_run:
-            self.lines += difference(self.root, root)
+            self.lines += lines
         else:
             self.domain.define(root)
             self.lines.append(f'Domain {self.domain.name} has {self.title}, '
@@ -238,10 +264,14 @@ class Command:
         is_own = (bool(self.port.switch)
                   and self.port.owner() == self.domain.uuid)
         if not self.mark and not is_own:
+            if self.options.if_exists:
+                self.changes = False
+                return
             raise Error(f'domain {self.domain.name} has no device from '
                         'vm-attach; "virsh edit" removes one that was added '
                         'by hand')
         deletes = is_own and self.may_delete_port()
+        self.changes = deletes or bool(self.mark)
         root, stays_shared = self.without_device()
         if stays_shared:
             warn(f'the RAM of domain {self.domain.name} stays shared, since '
@@ -279,7 +309,7 @@ def main(bindir: Path, name: str, words: list[str]) -> int:
         complain('pvrdma-ctl', f'{name}: interrupted')
         return 1
     if options.json:
-        print(json.dumps({'lines': command.lines}))
+        print(json.dumps({'changed': command.changes, 'lines': command.lines}))
     else:
         for line in command.lines:
             print(printable(line))

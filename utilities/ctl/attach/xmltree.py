@@ -18,7 +18,7 @@ MAX_SIZE = MAX_MIB << 20
 MAX_DEPTH = 256
 
 
-def untyped(node: Element) -> Any:
+def untyped(node: minidom.Node) -> Any:
     """For the methods that minidom's stubs have without types."""
     return node
 

@@ -383,7 +383,7 @@ wait_for_description(const char *socket)
  * database after its removal, this program or an agent, adds the new one. */
 static char *
 convert_served(const char *socket, char *file, const char *schema,
-               const char *version)
+               const char *version, bool *changedp)
 {
     char *remote = xasprintf("unix:%s/db.sock", ovs_rundir());
     struct ds described = DS_EMPTY_INITIALIZER;
@@ -397,6 +397,7 @@ convert_served(const char *socket, char *file, const char *schema,
     if (!problem && version_is_older(ds_cstr(&described), version)) {
         VLOG_INFO("converting from version %s to %s", ds_cstr(&described),
                   version);
+        *changedp = true;
         problem = (is_in_use(file)
                    ? RUN_TOOL(&stored, "ovsdb-client", "get-schema-version",
                               remote, DATABASE)
@@ -420,9 +421,10 @@ convert_served(const char *socket, char *file, const char *schema,
     return problem;
 }
 
-/* Does it all.  Returns NULL, or what went wrong, malloc()ed. */
+/* Does it all, and sets '*changedp' if that was anything.  Returns NULL, or
+ * what went wrong, malloc()ed. */
 char *
-pvctl_local_init(const struct pvctl_local *local)
+pvctl_local_init(const struct pvctl_local *local, bool *changedp)
 {
     char *file = (local->file ? abs_file_name(NULL, local->file)
                   : xasprintf("%s/pvrdma.db", ovs_dbdir()));
@@ -450,10 +452,11 @@ pvctl_local_init(const struct pvctl_local *local)
                             DATABASE"\"", file, SHELL_WORD(local->server));
     } else if (!problem && !served) {
         problem = serve_file(socket, file, local->schema);
+        *changedp = true;
     }
     if (!problem) {
         problem = convert_served(socket, file, local->schema,
-                                 ds_cstr(&version));
+                                 ds_cstr(&version), changedp);
     }
     ds_destroy(&version);
     free(socket);

@@ -67,11 +67,14 @@ find_moved_vm(const struct pvrec_port_binding *b)
 static void
 set_drain(const struct pvrec_host *host, bool drain)
 {
+    bool has_ended = smap_get(&host->external_ids, GATEWAY_DRAIN_ENDS_TRAFFIC);
+    bool ends = drain && pvctl_options.end_traffic;
+
     pvrec_host_set_drain(host, drain);
-    if (drain && pvctl_options.end_traffic) {
+    if (ends && !has_ended) {
         pvrec_host_update_external_ids_setkey(host, GATEWAY_DRAIN_ENDS_TRAFFIC,
                                               "true");
-    } else if (smap_get(&host->external_ids, GATEWAY_DRAIN_ENDS_TRAFFIC)) {
+    } else if (has_ended && !ends) {
         pvrec_host_update_external_ids_delkey(host,
                                               GATEWAY_DRAIN_ENDS_TRAFFIC);
     }

@@ -191,15 +191,19 @@ json_from_codes(void)
     return json;
 }
 
-/* Prints and frees 'json'; NULL stands for no result. */
+/* Prints and frees 'json'; NULL stands for no result.  It gets '*changed'
+ * unless that is NULL. */
 static void
-print(struct json *json)
+print(struct json *json, const bool *changed)
 {
     int flags = pvctl_options.oneline ? JSSF_SORT
                                       : pvctl_options.style.json_flags;
 
     if (!json) {
         json = json_from_codes();
+    }
+    if (changed && json->type == JSON_OBJECT) {
+        json_object_put(json, "changed", json_boolean_create(*changed));
     }
 
     char *raw = json_to_string(json, flags);
@@ -212,20 +216,24 @@ print(struct json *json)
 
 /* Prints the results of the 'n' 'commands'. */
 void
-json_output_print(struct ctl_command *commands, size_t n)
+json_output_print(struct ctl_command *commands, size_t n, bool has_changed)
 {
+    const bool *changed = ctl_might_write_to_db(commands, n) ? &has_changed
+                                                             : NULL;
     bool printed = false;
 
     for (size_t i = 0; i < n; i++) {
         struct json *json = json_from_command(&commands[i]);
 
         if (json || pvctl_options.oneline) {
-            print(json);
+            /* A map's keys are the user's. */
+            print(json, strcmp(commands[i].syntax->name, "get") != 0 ? changed
+                                                                     : NULL);
             printed = true;
         }
     }
     if (!printed) {
-        print(NULL);
+        print(NULL, changed);
     }
 }
 
@@ -236,7 +244,7 @@ json_output_refusal(const char *code)
     if (pvctl_wants_json()) {
         warnings_clear();
         sset_add(&warnings.codes, code);
-        print(NULL);
+        print(NULL, NULL);
     }
 }
 

@@ -15,12 +15,13 @@
  *
  * Thread-safety: one thread. */
 
+#include <stdbool.h>
 #include <stddef.h>
 
 struct ctl_command;
 struct ctl_context;
 
-void json_output_print(struct ctl_command *, size_t n);
+void json_output_print(struct ctl_command *, size_t n, bool has_changed);
 void json_output_refusal(const char *code);
 
 void json_output_pre_show(struct ctl_context *);

@@ -342,15 +342,6 @@ cmd_del_connection(struct ctl_context *ctx)
 /* --- Keys --- */
 
 static void
-delete_ssl(const struct pvrec_global *global)
-{
-    if (global->ssl) {
-        pvrec_ssl_delete(global->ssl);
-        pvrec_global_set_ssl(global, NULL);
-    }
-}
-
-static void
 cmd_set_ssl(struct ctl_context *ctx)
 {
     const struct pvrec_global *global = pvctl_global(ctx);
@@ -372,19 +363,14 @@ cmd_set_ssl(struct ctl_context *ctx)
             return;
         }
     }
-    delete_ssl(global);
-    ssl = pvrec_ssl_insert(ctx->txn);
+    ssl = global->ssl ? global->ssl : pvrec_ssl_insert(ctx->txn);
     pvrec_ssl_set_private_key(ssl, ctx->argv[1]);
     pvrec_ssl_set_certificate(ssl, ctx->argv[2]);
     pvrec_ssl_set_ca_cert(ssl, ctx->argv[3]);
     pvrec_ssl_set_bootstrap_ca_cert(
         ssl, shash_find(&ctx->options, "--bootstrap") != NULL);
-    if (ctx->argc > 4) {
-        pvrec_ssl_set_ssl_protocols(ssl, ctx->argv[4]);
-    }
-    if (ctx->argc > 5) {
-        pvrec_ssl_set_ssl_ciphers(ssl, ctx->argv[5]);
-    }
+    pvrec_ssl_set_ssl_protocols(ssl, ctx->argc > 4 ? ctx->argv[4] : "");
+    pvrec_ssl_set_ssl_ciphers(ssl, ctx->argc > 5 ? ctx->argv[5] : "");
     pvrec_global_set_ssl(global, ssl);
 }
 
@@ -417,7 +403,12 @@ cmd_get_ssl(struct ctl_context *ctx)
 static void
 cmd_del_ssl(struct ctl_context *ctx)
 {
-    delete_ssl(pvctl_global(ctx));
+    const struct pvrec_global *global = pvctl_global(ctx);
+
+    if (global->ssl) {
+        pvrec_ssl_delete(global->ssl);
+        pvrec_global_set_ssl(global, NULL);
+    }
 }
 
 const struct ctl_command_syntax pvctl_server_commands[] = {

@@ -87,11 +87,29 @@ pvctl_pre__(struct ctl_context *ctx,
     }
 }
 
-/* Returns true if the transaction inserts or changes 'row'. */
+/* Returns true if the transaction inserts or writes 'row'. */
 bool
 pvctl_row_is_written(const struct ovsdb_idl_row *row)
 {
     return row->written || row->map_op_written || row->set_op_written;
+}
+
+/* As pvctl_row_is_written(), but false if 'row' gets the values it has. */
+bool
+pvctl_row_is_changed(const struct ovsdb_idl_row *row)
+{
+    const struct ovsdb_idl_table_class *table = row->table->class_;
+    bool is_changed = !row->old_datum || row->map_op_written
+                      || row->set_op_written;
+
+    for (size_t i = 0; row->written && !is_changed && i < table->n_columns;
+         i++) {
+        is_changed = bitmap_is_set(row->written, i)
+                     && !ovsdb_datum_equals(&row->old_datum[i],
+                                            &row->new_datum[i],
+                                            &table->columns[i].type);
+    }
+    return is_changed;
 }
 
 bool

@@ -50,7 +50,7 @@ struct pvctl_local {
     const char *server;         /* ovsdb-server, as for ovs-appctl -t. */
 };
 
-char *pvctl_local_init(const struct pvctl_local *);
+char *pvctl_local_init(const struct pvctl_local *, bool *changedp);
 int pvctl_local_spawn(const char *const argv[], bool quiet, struct ds *output);
 char *pvctl_local_get_remote(void);
 bool pvctl_local_use_keys(void);
@@ -67,6 +67,7 @@ void pvctl_take_over_switch(const struct pvrec_switch *);
 void pvctl_clear_port(const struct pvrec_port *);
 void pvctl_take_over_port(const struct pvrec_port *);
 bool pvctl_row_is_written(const struct ovsdb_idl_row *);
+bool pvctl_row_is_changed(const struct ovsdb_idl_row *);
 bool pvctl_column_is_written(const struct ovsdb_idl_row *,
                              const struct ovsdb_idl_column *);
 

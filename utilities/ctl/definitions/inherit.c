@@ -130,6 +130,8 @@ check_definitions(struct ctl_context *ctx)
         if (!ctx->error && pvctl_row_is_written(&group->header_)) {
             check_options(ctx, group->name, NULL, NULL, &group->options);
             origin_blame(ctx, &group->header_.uuid);
+        }
+        if (!ctx->error && pvctl_row_is_changed(&group->header_)) {
             lock_group(group);
         }
     }
@@ -163,11 +165,11 @@ inherit_run(struct ctl_context *ctx)
     }
     PVREC_PORT_FOR_EACH (port, ctx->idl) {
         const struct pvrec_port_group *group
-            = (port->port_group && pvctl_row_is_written(&port->header_)
+            = (port->port_group && pvctl_row_is_changed(&port->header_)
                ? pvctl_group_find(port->switch_, port->port_group)
                : NULL);
 
-        if (group && !pvctl_row_is_written(&group->header_)) {
+        if (group && !pvctl_row_is_changed(&group->header_)) {
             lock_group(group);
         }
     }

@@ -334,9 +334,10 @@ parse_arguments(struct doctor *doctor, int argc, char *argv[])
 }
 
 /* Runs the command in 'argv' and returns the exit status.  'db' is the
- * database that the user or a local cluster server names, or NULL. */
+ * database that the user or a local cluster server names, or NULL.
+ * The first finding tells '*changed' of the caller, unless that is NULL. */
 int
-doctor_main(int argc, char *argv[], const char *db)
+doctor_main(int argc, char *argv[], const char *db, const bool *changed)
 {
     struct doctor doctor = { .db = db, .findings = json_array_create_empty() };
     struct probe probes[N_LOCAL_PROBES] = { { .error = 0 } };
@@ -366,6 +367,11 @@ doctor_main(int argc, char *argv[], const char *db)
     }
     doctor_check_server(&doctor);
     doctor_check_server_keys(&doctor);
+    if (changed) {
+        json_object_put(CONST_CAST(struct json *,
+                                   json_array_at(doctor.findings, 0)),
+                        "changed", json_boolean_create(*changed));
+    }
     print_findings(doctor.findings, as_json);
 
     for (size_t i = 0; i < N_LOCAL_PROBES; i++) {

@@ -84,7 +84,7 @@ struct doctor {
     bool failed;                /* A finding has DOCTOR_FAIL. */
 };
 
-int doctor_main(int argc, char *argv[], const char *db);
+int doctor_main(int argc, char *argv[], const char *db, const bool *changed);
 
 void doctor_report(struct doctor *, enum doctor_status, const char *check,
                    const char *remedy, const char *format, ...)

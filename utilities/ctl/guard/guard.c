@@ -74,10 +74,10 @@ guard_is_active(void)
     return active;
 }
 
-/* Counts the rows of operators; if 'unwritten', only those that the
+/* Counts the rows of operators; if 'unchanged', only those that the
  * transaction has left alone. */
 static size_t
-count_rows(const struct ovsdb_idl *idl, bool unwritten)
+count_rows(const struct ovsdb_idl *idl, bool unchanged)
 {
     static const struct ovsdb_idl_table_class *const tables[] = {
         &pvrec_table_port_group, &pvrec_table_uplink_definition,
@@ -89,17 +89,17 @@ count_rows(const struct ovsdb_idl *idl, bool unwritten)
 
     PVREC_SWITCH_FOR_EACH (sw, idl) {
         n += !sw->created_by[0]
-             && !(unwritten && pvctl_row_is_written(&sw->header_));
+             && !(unchanged && pvctl_row_is_changed(&sw->header_));
     }
     PVREC_PORT_FOR_EACH (port, idl) {
         n += !port->created_by[0]
-             && !(unwritten && pvctl_row_is_written(&port->header_));
+             && !(unchanged && pvctl_row_is_changed(&port->header_));
     }
     for (size_t i = 0; i < ARRAY_SIZE(tables); i++) {
         for (const struct ovsdb_idl_row *row
                  = ovsdb_idl_first_row(idl, tables[i]);
              row; row = ovsdb_idl_next_row(row)) {
-            n += !(unwritten && pvctl_row_is_written(row));
+            n += !(unchanged && pvctl_row_is_changed(row));
         }
     }
     return n;

@@ -336,6 +336,21 @@ plan_switches(struct join *j)
 
 /* --- Changes --- */
 
+static bool
+has_setting(const struct join *j, const char *key, const char *value)
+{
+    return !strcmp(smap_get_def(&j->host.ids, key, ""), value);
+}
+
+static bool
+has_changes(const struct join *j)
+{
+    return j->sets_keys || j->writes_file || (j->define.n && j->db.may_define)
+           || !has_setting(j, JOIN_NAME, j->name)
+           || !has_setting(j, JOIN_REMOTE, j->db.remote)
+           || !has_setting(j, JOIN_IP, j->ip);
+}
+
 static char *
 store_settings(const struct join *j)
 {
@@ -602,10 +617,12 @@ join_main(int argc, char *argv[], const struct shash *options, const char *db)
     check_rivals(j);
     plan_switches(j);
     warn_of_own_ports(j);
+
+    bool changes = has_changes(j);
     if (pvctl_options.dry_run) {
         print_result(j, "would be in");
         if (pvctl_wants_json()) {
-            puts("{}");
+            printf("{\"changed\":%s}\n", changes ? "true" : "false");
         }
         return EXIT_SUCCESS;
     }
@@ -622,7 +639,7 @@ join_main(int argc, char *argv[], const struct shash *options, const char *db)
     await_others(j);
 
     char *doctor[] = { "doctor", NULL };
-    bool has_fault = doctor_main(1, doctor, NULL) != EXIT_SUCCESS;
+    bool has_fault = doctor_main(1, doctor, NULL, &changes) != EXIT_SUCCESS;
 
     print_result(j, "is in");
     if (has_fault) {

@@ -282,7 +282,7 @@ leave_main(int argc, char *argv[], const struct shash *options, const char *db)
         }
     }
     if (pvctl_wants_json()) {
-        puts("{}");
+        printf("{\"changed\":%s}\n", l->remote[0] ? "true" : "false");
     }
     return status;
 }
