@@ -357,9 +357,21 @@
     </column>
     <column name="hw_version">The port's VM hardware version.</column>
     <column name="ids">How the port's ids are made; see the design.</column>
+    <column name="live_arrays">
+      The addresses of arrays to which the port's VM has an I/O queue.
+    </column>
     <column name="lost_arrays">
-      The addresses of arrays to which the port's VM has lost its path; see
-      <code>ovs-pvrdma-nvme</code>(8).
+      Those to which it has lost its path; see <code>ovs-pvrdma-nvme</code>(8).
+    </column>
+    <column name="slow_arrays">
+      Of a gateway's port: the arrays that have had an I/O for over 5 s.
+    </column>
+    <column name="starved">
+      True if the port's device or gateway has waited for a processor for over
+      a fifth of 10 s, and until that is a tenth or less.
+    </column>
+    <column name="crashed_at">
+      When the VM's device last crashed, in ms since 1970; or 0.
     </column>
     <column name="options">
       What the host tells others of its port: <code>trust</code>,

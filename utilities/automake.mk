@@ -31,8 +31,12 @@ vswitchd_plugin_ovs_pvrdma_nvme_CPPFLAGS = $(PV_CPPFLAGS) \
 	-I$(srcdir)/utilities -DPVRDMA_VERSION='"$(VERSION)"'
 vswitchd_plugin_ovs_pvrdma_nvme_SOURCES = \
 	lib/wire/gateway-msg.h \
+	utilities/gateway/accounts.c \
+	utilities/gateway/accounts.h \
 	utilities/gateway/connections.c \
 	utilities/gateway/connections.h \
+	utilities/gateway/dial.c \
+	utilities/gateway/dial.h \
 	utilities/gateway/link.c \
 	utilities/gateway/link.h \
 	utilities/gateway/nvme.c \
@@ -42,6 +46,8 @@ vswitchd_plugin_ovs_pvrdma_nvme_SOURCES = \
 	utilities/gateway/pool.h \
 	utilities/gateway/portal.c \
 	utilities/gateway/portal.h \
+	utilities/gateway/probe.c \
+	utilities/gateway/probe.h \
 	utilities/gateway/queue.c \
 	utilities/gateway/queue.h \
 	utilities/gateway/watchdog.c \
@@ -162,6 +168,8 @@ utilities_pvrdma_ctl_SOURCES = \
 	utilities/ctl/commands/pvctl-server.c \
 	utilities/ctl/commands/pvctl-show.c \
 	utilities/ctl/commands/pvctl-switch.c \
+	utilities/ctl/commands/top.c \
+	utilities/ctl/commands/top.h \
 	utilities/ctl/db/hostnames.c \
 	utilities/ctl/db/hostnames.h \
 	utilities/ctl/db/liveness.c \
@@ -197,12 +205,14 @@ utilities_pvrdma_ctl_SOURCES = \
 	utilities/ctl/doctor/doctor-gateway.c \
 	utilities/ctl/doctor/doctor-kernel.c \
 	utilities/ctl/doctor/doctor-keys.c \
+	utilities/ctl/doctor/doctor-ping.c \
 	utilities/ctl/doctor/doctor-ports.c \
 	utilities/ctl/doctor/doctor-qemu.c \
 	utilities/ctl/doctor/doctor-report.c \
 	utilities/ctl/doctor/doctor-roce.c \
 	utilities/ctl/doctor/doctor-selinux.c \
 	utilities/ctl/doctor/doctor-server.c \
+	utilities/ctl/doctor/doctor-status.c \
 	utilities/ctl/doctor/doctor-upgrade.c \
 	utilities/ctl/doctor/doctor.c \
 	utilities/ctl/doctor/doctor.h \

@@ -24,6 +24,7 @@
 #include "ctl/commands/drain.h"
 #include "ctl/commands/generic.h"
 #include "ctl/commands/json-output.h"
+#include "ctl/commands/top.h"
 #include "ctl/db/hostnames.h"
 #include "ctl/db/liveness.h"
 #include "ctl/db/pvctl.h"
@@ -156,10 +157,13 @@ pre_standalone(struct ctl_context *ctx)
 
 static const struct ctl_command_syntax own_commands[] = {
     { "sync", 0, 0, "", pre_sync, cmd_sync, NULL, "", RW },
-    /* These two need no database; main() runs them. */
+    /* These need no transaction; main() runs them. */
     { "cdi", 0, INT_MAX, "[PORT]...", pre_standalone, NULL, NULL, "--output=",
       RO },
     { "doctor", 0, 1, "[PORT]", pre_standalone, NULL, NULL, "", RO },
+    { "ping", 2, 2, "PORT DESTINATION", pre_standalone, NULL, NULL, "", RO },
+    { "status", 0, 0, "", pre_standalone, NULL, NULL, "", RO },
+    { "top", 0, 1, "[PORT]", pre_standalone, NULL, NULL, "", RO },
     /* These two change two databases; main() runs them. */
     { "host-join", 1, INT_MAX, "REMOTE...", pre_standalone, NULL, NULL,
       "--switch=,--name=,--ip=", RW },
@@ -660,6 +664,32 @@ init_local(int argc, char *argv[])
     argv[0] = "init";
 }
 
+/* Runs 'argv' and exits, if it is a command without a transaction. */
+static void
+exit_if_alone(int argc, char *argv[], const struct shash *options)
+{
+    const char *db = pvctl_options.db == local_db ? NULL : pvctl_options.db;
+    bool has_output = shash_find(options, "--output");
+
+    if (!strcmp(argv[0], "host-join")) {
+        exit(join_main(argc, argv, options, db));
+    } else if (!strcmp(argv[0], "host-leave")) {
+        exit(leave_main(argc, argv, options, db));
+    } else if (!strcmp(argv[0], "cdi") && shash_count(options) == has_output) {
+        exit(cdi_main(argc, argv, shash_find_data(options, "--output")));
+    } else if (!shash_is_empty(options)) {
+        return;
+    } else if (!strcmp(argv[0], "doctor")) {
+        exit(doctor_main(argc, argv, db, NULL));
+    } else if (!strcmp(argv[0], "ping")) {
+        exit(doctor_ping_main(argc, argv, db));
+    } else if (!strcmp(argv[0], "status")) {
+        exit(doctor_status_main(argc, argv, db));
+    } else if (!strcmp(argv[0], "top")) {
+        exit(top_main(argc, argv));
+    }
+}
+
 int
 main(int argc, char *argv[])
 {
@@ -683,23 +713,8 @@ main(int argc, char *argv[])
     argc = pvctl_options_parse(argc, argv, &command_options);
     attach_exec_if_named(as_typed, optind);
     free(as_typed);
-    if (optind < argc && !strcmp(argv[optind], "cdi")
-        && shash_count(&command_options)
-           == (shash_find(&command_options, "--output") != NULL)) {
-        exit(cdi_main(argc - optind, argv + optind,
-                      shash_find_data(&command_options, "--output")));
-    } else if (optind < argc && !strcmp(argv[optind], "doctor")
-               && shash_is_empty(&command_options)) {
-        exit(doctor_main(argc - optind, argv + optind,
-                         pvctl_options.db == local_db ? NULL
-                                                      : pvctl_options.db,
-                         NULL));
-    }
-    if (optind < argc && (!strcmp(argv[optind], "host-join")
-                          || !strcmp(argv[optind], "host-leave"))) {
-        exit((strcmp(argv[optind], "host-join") ? leave_main : join_main)(
-            argc - optind, argv + optind, &command_options,
-            pvctl_options.db == local_db ? NULL : pvctl_options.db));
+    if (optind < argc) {
+        exit_if_alone(argc - optind, argv + optind, &command_options);
     }
     deadline_start(pvctl_options.timeout);
     if (optind < argc && !strcmp(argv[optind], "init-local")) {

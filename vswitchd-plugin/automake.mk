@@ -249,6 +249,8 @@ libpvrdma_agent_a_SOURCES = \
 	vswitchd-plugin/agent/connect/wish.h \
 	vswitchd-plugin/agent/far.c \
 	vswitchd-plugin/agent/far.h \
+	vswitchd-plugin/agent/gateway/array-probe.c \
+	vswitchd-plugin/agent/gateway/array-probe.h \
 	vswitchd-plugin/agent/gateway/gateway-files.c \
 	vswitchd-plugin/agent/gateway/gateway-files.h \
 	vswitchd-plugin/agent/gateway/gateway-paths.c \
@@ -351,6 +353,8 @@ libpvrdma_agent_a_SOURCES = \
 	vswitchd-plugin/agent/port/session.h \
 	vswitchd-plugin/agent/port/vm-session.c \
 	vswitchd-plugin/agent/port/vm-session.h \
+	vswitchd-plugin/agent/report/array-work.c \
+	vswitchd-plugin/agent/report/array-work.h \
 	vswitchd-plugin/agent/report/blocked-lanes.c \
 	vswitchd-plugin/agent/report/blocked-lanes.h \
 	vswitchd-plugin/agent/report/commands.c \
@@ -382,12 +386,16 @@ libpvrdma_agent_a_SOURCES = \
 	vswitchd-plugin/agent/report/roce-report.h \
 	vswitchd-plugin/agent/report/snapshot.c \
 	vswitchd-plugin/agent/report/snapshot.h \
+	vswitchd-plugin/agent/report/top-arrays.c \
+	vswitchd-plugin/agent/report/top-arrays.h \
 	vswitchd-plugin/agent/report/top.c \
 	vswitchd-plugin/agent/report/top.h \
 	vswitchd-plugin/agent/report/trace.c \
 	vswitchd-plugin/agent/report/trace.h \
 	vswitchd-plugin/agent/report/translations.c \
 	vswitchd-plugin/agent/report/usage.c \
+	vswitchd-plugin/agent/report/vm-health.c \
+	vswitchd-plugin/agent/report/vm-health.h \
 	vswitchd-plugin/agent/report/usage.h \
 	vswitchd-plugin/agent/report/translations.h \
 	vswitchd-plugin/agent/rules/far-rules.c \

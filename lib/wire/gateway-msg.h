@@ -13,7 +13,8 @@
  *
  * A gateway speaks the version of its own release, and outlives an upgrade of
  * the agent.  In version 2 (0.8.0) a configuration lacks all from 'room' to
- * 'nqn', no route 'is_ending', a status lacks 'nqn', and a link is shorter.
+ * 'probe', no route 'is_ending', a status lacks all from 'nqn' to 'accounts',
+ * and a link is shorter.
  * Such a gateway says version 1, without links, until it is configured.
  *
  * Integers are in host order, and addresses are GIDs.
@@ -36,6 +37,7 @@
 #define GATEWAY_PORT 4420       /* Of rdma_cm, for redirected requests. */
 #define GATEWAY_MAX_ROUTES 2048
 #define GATEWAY_MAX_LINKS 1024
+#define GATEWAY_MAX_ACCOUNTS 32
 #define GATEWAY_NQN_SIZE 256    /* With nulls up to the end, at least one. */
 
 /* What the links to one address and port share at least. */
@@ -58,6 +60,14 @@ struct gateway_route {
     uint16_t is_ending;         /* 1: a handover ends its links. */
 };
 
+/* The gateway is to connect an admin queue, and to end it without a command.
+ * Another 'serial' ends that attempt. */
+struct gateway_probe {
+    uint32_t serial;            /* 0: no attempt. */
+    uint32_t port;
+    uint8_t array[16];
+};
+
 /* From the agent.  A new link takes the first route to its array.  It ends at
  * once when that route is no longer listed.  While the route 'is_ending', the
  * links to that array pass no new command, and end when no write is open.
@@ -75,6 +85,7 @@ struct gateway_config {
     uint64_t room;              /* What the VM's other gateways leave. */
     char refusal[200];          /* Why the VM may not use 'nqn', or empty. */
     char nqn[GATEWAY_NQN_SIZE]; /* Of a status. */
+    struct gateway_probe probe;
     struct gateway_route routes[GATEWAY_MAX_ROUTES];
 };
 
@@ -104,6 +115,38 @@ struct gateway_link {
     uint32_t reserved;
 };
 
+enum gateway_step {
+    GATEWAY_STEP_ADDRESS,
+    GATEWAY_STEP_ROUTE,
+    GATEWAY_STEP_CONNECT,
+    GATEWAY_N_STEPS
+};
+
+/* How far the probe with 'serial' has come. */
+struct gateway_progress {
+    uint32_t serial;
+    uint32_t n_done;            /* Steps that have succeeded... */
+    uint32_t step_us[GATEWAY_N_STEPS];  /* ...and their times. */
+    char failure[172];          /* Of the next step, or empty. */
+};
+
+enum gateway_op { GATEWAY_READ, GATEWAY_WRITE, GATEWAY_OTHER, GATEWAY_N_OPS };
+
+/* Sums over the commands of I/O queues that are done. */
+struct gateway_work {
+    uint64_t n_commands[GATEWAY_N_OPS];
+    uint64_t n_bytes[GATEWAY_N_OPS];
+    uint64_t array_ns;          /* From passing a command to its reply. */
+    uint64_t gateway_ns;        /* The rest, until the guest has the reply. */
+};
+
+/* The work for one array.  It keeps its place in the status. */
+struct gateway_account {
+    uint8_t array[16];
+    struct gateway_work total;  /* Of this process. */
+    struct gateway_work recent; /* In the status's 'recent_ms'. */
+};
+
 /* From the gateway. */
 struct gateway_status {
     uint32_t version;
@@ -113,6 +156,11 @@ struct gateway_status {
     uint32_t listens;           /* 1 once it takes requests. */
     char failure[256];          /* The last one, as a sentence. */
     char nqn[GATEWAY_NQN_SIZE]; /* The last that a Connect has waited for. */
+    struct gateway_progress progress;
+    int64_t counted_ms;         /* CLOCK_MONOTONIC, about once a second... */
+    uint32_t recent_ms;         /* ...and the time since the last such. */
+    uint32_t n_accounts;        /* Further arrays are not counted. */
+    struct gateway_account accounts[GATEWAY_MAX_ACCOUNTS];
     struct gateway_link links[GATEWAY_MAX_LINKS];
 };
 
@@ -120,9 +168,9 @@ _Static_assert(sizeof(struct gateway_route) == 36, "wire format");
 _Static_assert(sizeof(struct gateway_link) == 88, "wire format");
 _Static_assert(offsetof(struct gateway_link, n_bytes) == 64, "version 2");
 _Static_assert(offsetof(struct gateway_config, room) == 32, "version 2");
-_Static_assert(offsetof(struct gateway_config, routes) == 496, "wire format");
+_Static_assert(offsetof(struct gateway_config, routes) == 520, "wire format");
 _Static_assert(offsetof(struct gateway_status, nqn) == 280, "version 2");
-_Static_assert(offsetof(struct gateway_status, links) == 536, "wire format");
+_Static_assert(offsetof(struct gateway_status, links) == 5352, "wire format");
 
 static inline bool
 gateway_msg_is_known(uint32_t version)
@@ -159,6 +207,19 @@ gateway_status_size(const struct gateway_status *status)
 {
     return gateway_links_offset(status->version)
            + (uint64_t) status->n_links * gateway_link_size(status->version);
+}
+
+/* Adds to '*sum' what 'now' has more than 'before'. */
+static inline void
+gateway_work_add(struct gateway_work *sum, const struct gateway_work *now,
+                 const struct gateway_work *before)
+{
+    for (size_t i = 0; i < GATEWAY_N_OPS; i++) {
+        sum->n_commands[i] += now->n_commands[i] - before->n_commands[i];
+        sum->n_bytes[i] += now->n_bytes[i] - before->n_bytes[i];
+    }
+    sum->array_ns += now->array_ns - before->array_ns;
+    sum->gateway_ns += now->gateway_ns - before->gateway_ns;
 }
 
 /* Do 'a' and 'b' share a pool? */

@@ -24,6 +24,7 @@
  * "stored" or "dropped", and for each that is "late". */
 
 #include <arpa/inet.h>
+#include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
 #include <pthread.h>
@@ -218,7 +219,12 @@ accept_queue(struct rdma_cm_id *id, uint32_t n_entries, bool is_admin)
     struct queue *q = calloc(1, sizeof *q + size);
     pthread_t thread;
 
-    CHECK(q && !rdma_create_qp(id, NULL, &init));
+    CHECK(q);
+    if (rdma_create_qp(id, NULL, &init)) {
+        CHECK(errno == EINVAL);         /* The request was withdrawn. */
+        free(q);
+        return;
+    }
     q->id = id;
     q->n_entries = n_entries;
     q->is_admin = is_admin;

@@ -13,12 +13,12 @@
 #include <sys/param.h>
 #include <unistd.h>
 
+#include "gateway/accounts.h"
+#include "gateway/dial.h"
 #include "gateway/link.h"
+#include "gateway/probe.h"
 #include "gateway/watchdog.h"
-#include "wire/cm-msg.h"
 
-#define RESOLVE_MS 10000
-#define MAX_RETRIES 7
 #define MAX_FETCHES 16          /* READs from the guest at once. */
 
 /* Pools do not grow into this part of max-pinned, which is for new queues. */
@@ -39,6 +39,7 @@ struct connection {
     bool awaits_host;           /* As in struct queue_facts. */
     bool is_over;               /* For end_those_over(). */
     struct gateway_link shown;
+    struct gateway_work counted;        /* What its array's account has. */
 };
 
 static struct connection connections[GATEWAY_MAX_LINKS];
@@ -54,28 +55,6 @@ static uint64_t links_bytes;    /* The sum of the links' sizes. */
          (C) < &connections[n_initialized]; (C)++)                          \
         if ((C)->link.guest.id)
 
-union address {
-    struct sockaddr any;
-    struct sockaddr_in v4;
-    struct sockaddr_in6 v6;
-};
-
-static union address
-make_address(const uint8_t gid[16], uint16_t port)
-{
-    union address a = { .v6 = { .sin6_family = AF_INET6,
-                                .sin6_port = htons(port) } };
-
-    memcpy(&a.v6.sin6_addr, gid, sizeof a.v6.sin6_addr);
-    if (IN6_IS_ADDR_V4MAPPED(&a.v6.sin6_addr)) {
-        a.v4 = (struct sockaddr_in) {
-            .sin_family = AF_INET, .sin_port = htons(port),
-            .sin_addr.s_addr = a.v6.sin6_addr.s6_addr32[3],
-        };
-    }
-    return a;
-}
-
 /* Records a failure for the agent.  'request' may be NULL. */
 static void __attribute__((format(printf, 2, 3)))
 note_failure(const struct nvme_request *request, const char *format, ...)
@@ -84,7 +63,7 @@ note_failure(const struct nvme_request *request, const char *format, ...)
     int n = 0;
 
     if (request) {
-        union address a = make_address(request->array, 0);
+        union dial_address a = dial_make_address(request->array, 0);
         char text[INET6_ADDRSTRLEN];
 
         inet_ntop(a.any.sa_family,
@@ -121,6 +100,17 @@ find_admin(const struct connection *io)
 }
 
 static void
+count_work(struct connection *c)
+{
+    struct gateway_work before = c->counted;
+
+    if (c->request.queue) {
+        link_get_work(&c->link, &c->counted);
+        accounts_add(&status, c->request.array, &c->counted, &before);
+    }
+}
+
+static void
 end(struct connection *c)
 {
     struct connection *admin = c->request.queue ? find_admin(c) : NULL;
@@ -134,6 +124,8 @@ end(struct connection *c)
     if (!c->is_answered) {
         reject(c->link.guest.id, NVME_NO_RESOURCES);
     }
+    count_work(c);
+    c->counted = (struct gateway_work) { .array_ns = 0 };
     links_bytes -= c->link.size;
     link_close(&c->link);
     if (c->link.array.id) {
@@ -205,19 +197,12 @@ check_call(const struct connection *c, int result, const char *call)
 static bool
 resolve_address(struct connection *c)
 {
-    union address from = make_address(c->shown.route.source, 0);
-    union address to = make_address(c->request.array, c->request.port);
-    uint8_t tos = c->shown.route.traffic_class ? c->shown.route.traffic_class
-                                               : c->traffic_class;
     struct rdma_cm_id **idp = &c->link.array.id;
 
     if (rdma_create_id(channel, idp, c, RDMA_PS_TCP)
-        || (tos && rdma_set_option(*idp, RDMA_OPTION_ID, RDMA_OPTION_ID_TOS,
-                                   &tos, sizeof tos))
-        || rdma_resolve_addr(*idp, &from.any, &to.any, RESOLVE_MS)) {
-        note_failure(&c->request, "cannot use the adapter's address (%s); "
-                     "load rdma_ucm, and let the VMs' user open "
-                     "/dev/infiniband/*", strerror(errno));
+        || dial_begin(*idp, &c->shown.route, c->request.port,
+                      c->traffic_class)) {
+        note_failure(&c->request, DIAL_BEGIN_FAILURE, strerror(errno));
         return false;
     }
     return true;
@@ -293,13 +278,6 @@ open_link(struct connection *c)
 static bool
 connect_array(struct connection *c)
 {
-    struct rdma_conn_param param = {
-        .private_data = c->request.data,
-        .private_data_len = sizeof c->request.data,
-        .responder_resources = RDMA_MAX_RESP_RES, .flow_control = 1,
-        .retry_count = MAX_RETRIES, .rnr_retry_count = MAX_RETRIES,
-    };
-
     c->awaits_room = !has_room(c);
     if (c->awaits_room
         && gateway_status_need(connections_get_status()) > config->room) {
@@ -310,7 +288,8 @@ connect_array(struct connection *c)
     }
     return c->awaits_room
            || (open_link(c)
-               && check_call(c, rdma_connect(c->link.array.id, &param),
+               && check_call(c,
+                             dial_connect(c->link.array.id, c->request.data),
                              "rdma_connect"));
 }
 
@@ -321,7 +300,7 @@ accept_guest(struct connection *c, const struct rdma_conn_param *array)
         .private_data = array->private_data,
         .private_data_len = MIN(array->private_data_len, NVME_PRIVATE_SIZE),
         .initiator_depth = c->max_fetches, .flow_control = 1,
-        .rnr_retry_count = MAX_RETRIES,
+        .rnr_retry_count = DIAL_MAX_RETRIES,
     };
 
     c->shown.qpn = c->link.guest.id->qp->qp_num;
@@ -332,33 +311,13 @@ accept_guest(struct connection *c, const struct rdma_conn_param *array)
     return c->is_answered;
 }
 
-static const char *
-explain_rejection(const struct rdma_cm_event *event)
-{
-    const int stale_connection = 10;
-
-    return event->status == CM_REJ_CONSUMER
-           ? nvme_explain_rejection(event->param.conn.private_data,
-                                    event->param.conn.private_data_len)
-           : event->status == stale_connection ? "a stale connection"
-           : event->status == CM_REJ_NO_RESOURCES ? "no resources"
-           : event->status == CM_REJ_TIMEOUT ? "a time-out"
-           : "of the connection manager";
-}
-
 static bool
 pass_rejection(struct connection *c, const struct rdma_cm_event *event)
 {
     const struct rdma_conn_param *array = &event->param.conn;
+    char text[DIAL_TEXT_SIZE];
 
-    if (event->status == CM_REJ_INVALID_SERVICE_ID) {
-        note_failure(&c->request, "the array does not listen there; check the "
-                     "port number");
-    } else {
-        note_failure(&c->request, "the array rejects the queue with reason %d "
-                     "(%s); see its log", event->status,
-                     explain_rejection(event));
-    }
+    note_failure(&c->request, "%s", dial_explain(event, text));
     rdma_reject(c->link.guest.id, array->private_data,
                 MIN(array->private_data_len, NVME_PRIVATE_SIZE));
     c->is_answered = true;
@@ -368,9 +327,11 @@ pass_rejection(struct connection *c, const struct rdma_cm_event *event)
 static bool
 handle_array_event(struct connection *c, const struct rdma_cm_event *event)
 {
+    char text[DIAL_TEXT_SIZE];
+
     switch ((int) event->event) {
     case RDMA_CM_EVENT_ADDR_RESOLVED:
-        return check_call(c, rdma_resolve_route(event->id, RESOLVE_MS),
+        return check_call(c, rdma_resolve_route(event->id, DIAL_RESOLVE_MS),
                           "rdma_resolve_route");
     case RDMA_CM_EVENT_ROUTE_RESOLVED:
         return connect_array(c);
@@ -381,8 +342,7 @@ handle_array_event(struct connection *c, const struct rdma_cm_event *event)
     case RDMA_CM_EVENT_DISCONNECTED:
         return false;
     default:
-        note_failure(&c->request, "the array is not reached (%s); try ping "
-                     "from the host", rdma_event_str(event->event));
+        note_failure(&c->request, "%s", dial_explain(event, text));
         return false;
     }
 }
@@ -412,6 +372,8 @@ handle_event(void)
         _exit(0);               /* The port or an adapter is gone. */
     } else if (event.event == RDMA_CM_EVENT_CONNECT_REQUEST) {
         handle_request(&event);
+    } else if (probe_owns(event.id)) {
+        probe_handle_event(&event, &status.progress);
     } else if (c && (event.id == c->link.array.id
                      ? !handle_array_event(c, &event)
                      : event.event != RDMA_CM_EVENT_ESTABLISHED)) {
@@ -551,8 +513,15 @@ connections_run(void)
 bool
 connections_time_commands(void)
 {
+    int64_t now_ms = clock_now_ms();
     bool has_changed = false;
 
+    if (now_ms - status.counted_ms >= ACCOUNTS_PERIOD_MS) {
+        FOR_EACH_CONNECTION (c) {
+            count_work(c);
+        }
+        has_changed = accounts_close_period(&status, now_ms);
+    }
     FOR_EACH_CONNECTION (c) {
         uint32_t s = c->request.queue
                      ? link_get_oldest_ns(&c->link) / CLOCK_NS_PER_S : 0;
@@ -566,7 +535,7 @@ connections_time_commands(void)
 static void
 start_listening(void)
 {
-    union address own = make_address(config->gid, GATEWAY_PORT);
+    union dial_address own = dial_make_address(config->gid, GATEWAY_PORT);
     static struct rdma_cm_id *listener;
 
     status.listens = !rdma_create_id(channel, &listener, NULL, RDMA_PS_TCP)
@@ -586,6 +555,10 @@ connections_configure(const struct gateway_config *config_)
     config = config_;
     if (is_first && channel) {
         start_listening();
+    }
+    if (channel && config->probe.serial != status.progress.serial) {
+        probe_start(channel, &config->probe,
+                    find_route(config->probe.array, NULL), &status.progress);
     }
     FOR_EACH_CONNECTION (c) {
         const struct gateway_route *route = find_route(c->request.array,

@@ -469,6 +469,17 @@ link_get_oldest_ns(struct link *link)
     return ns;
 }
 
+/* Leaves '*work' alone unless 'link' is open. */
+void
+link_get_work(struct link *link, struct gateway_work *work)
+{
+    pthread_mutex_lock(&link->mutex);
+    if (link->queue) {
+        *work = queue_get_work(link->queue);
+    }
+    pthread_mutex_unlock(&link->mutex);
+}
+
 bool
 link_has_open_write(struct link *link)
 {

@@ -68,6 +68,7 @@ void link_set_quiescing(struct link *, bool is_quiescing);
 const char *link_get_host(const struct link *);
 void link_admit_host(struct link *);
 uint64_t link_get_oldest_ns(struct link *);
+void link_get_work(struct link *, struct gateway_work *);
 bool link_has_open_write(struct link *);
 bool link_take_facts(struct link *, struct queue_facts *);
 uint64_t link_watch(struct link *);

@@ -10,7 +10,8 @@
 #include "wire/gateway-msg.h"
 
 /* Offsets. */
-enum { REQUEST_FORMAT = 0, REQUEST_QUEUE = 2, REQUEST_SQ_SIZE = 6 };
+enum { REQUEST_FORMAT = 0, REQUEST_QUEUE = 2, REQUEST_RQ_SIZE = 4,
+       REQUEST_SQ_SIZE = 6 };
 enum {
     COMMAND_OPCODE = 0, COMMAND_FLAGS = 1, COMMAND_ID = 2, COMMAND_FCTYPE = 4,
     SGL_ADDRESS = 24, SGL_SIZE = 32, SGL_KEY = 35, SGL_TYPE = 39,
@@ -77,6 +78,17 @@ nvme_decode_request(const uint8_t *data, size_t size, struct nvme_request *r)
            ? NVME_INVALID_FORMAT
            : r->depth > NVME_MAX_DEPTH ? NVME_INVALID_QUEUE_SIZE
            : NVME_ACCEPTED;
+}
+
+/* Writes the private data of a request for the smallest admin queue. */
+void
+nvme_encode_admin_request(uint8_t data[NVME_PRIVATE_SIZE])
+{
+    const unsigned int depth = 32;
+
+    memset(data, 0, NVME_PRIVATE_SIZE);
+    put_le(data + REQUEST_RQ_SIZE, 2, depth);
+    put_le(data + REQUEST_SQ_SIZE, 2, depth - 1);
 }
 
 void

@@ -67,6 +67,7 @@ struct nvme_command {
 
 enum nvme_rejection nvme_decode_request(const uint8_t *, size_t size,
                                         struct nvme_request *);
+void nvme_encode_admin_request(uint8_t data[NVME_PRIVATE_SIZE]);
 void nvme_decode_command(const uint8_t capsule[NVME_COMMAND_SIZE],
                          bool is_admin, struct nvme_command *);
 void nvme_set_buffer(uint8_t capsule[NVME_COMMAND_SIZE], uint64_t address,

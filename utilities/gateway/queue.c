@@ -6,14 +6,13 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "wire/gateway-msg.h"
-
 #define N_BUCKETS 256
 
 /* A receive of the guest's QP. */
 struct capsule {
     struct list node;           /* In 'arrived', until it has an I/O. */
     uint32_t size;
+    uint64_t arrived_ns;
 };
 
 /* A command.  The guest may send the next one before the response to this one
@@ -33,7 +32,9 @@ struct io {
     bool is_fetching;
     uint8_t n_awaited;          /* Completions of the array's QP. */
     uint32_t pass_number;       /* The queue's 'n_passed' after its PASS. */
-    uint64_t posted_ns;         /* Of its last request to the guest. */
+    uint64_t arrived_ns;        /* Of its capsule. */
+    uint64_t posted_ns;         /* Of its last request. */
+    uint64_t array_ns;          /* From its PASS to its reply. */
     uint8_t response[NVME_RESPONSE_SIZE];
 };
 
@@ -62,6 +63,7 @@ struct queue {
 
     char host[GATEWAY_NQN_SIZE];        /* Of Connect; empty before that. */
     struct queue_facts facts;
+    struct gateway_work work;
 };
 
 static uint8_t *
@@ -238,7 +240,8 @@ take_capsule(struct queue *q)
     struct io *io = LIST_ELEMENT(q->idle.prev, struct io, node);
 
     list_remove(&io->node);
-    *io = (struct io) { .capsule = c - q->capsules, .is_fetching = true };
+    *io = (struct io) { .capsule = c - q->capsules, .is_fetching = true,
+                        .arrived_ns = c->arrived_ns };
     memcpy(command_data(q, io), capsule_data(q, io->capsule),
            NVME_COMMAND_SIZE);
     nvme_decode_command(command_data(q, io), q->config.is_admin,
@@ -371,6 +374,7 @@ handle_capsule(struct queue *q, uint32_t index, uint32_t size)
         return "the guest sent a capsule without a whole command";
     }
     q->capsules[index].size = size;
+    q->capsules[index].arrived_ns = q->now_ns;
     list_push_back(&q->arrived, &q->capsules[index].node);
     return NULL;
 }
@@ -421,6 +425,7 @@ handle_reply(struct queue *q, uint32_t index, uint32_t size)
                "list of descriptors, and the array did not refuse it";
     }
     memcpy(io->response, reply, sizeof io->response);
+    io->array_ns = q->now_ns - io->posted_ns;
     list_remove(&io->id_node);
     await_reply(q, index);
     respond_if_due(q, io);
@@ -437,8 +442,23 @@ release_pages(const struct queue *q, struct io *io)
 }
 
 static void
+count(struct queue *q, const struct io *io)
+{
+    enum gateway_op op = !io->size ? GATEWAY_OTHER
+                         : io->command.to_guest ? GATEWAY_READ : GATEWAY_WRITE;
+
+    q->work.n_commands[op]++;
+    q->work.n_bytes[op] += io->size;
+    q->work.array_ns += io->array_ns;
+    q->work.gateway_ns += q->now_ns - io->arrived_ns - io->array_ns;
+}
+
+static void
 finish(struct queue *q, struct io *io)
 {
+    if (!io->command.connects) {
+        count(q, io);
+    }
     q->facts.is_live = q->facts.is_live
                        || nvme_response_is_success(io->response);
     renew_lease(q, io->posted_ns);
@@ -539,6 +559,13 @@ queue_get_oldest_ns(const struct queue *q, uint64_t now_ns)
         }
     }
     return now_ns - passed_ns;
+}
+
+/* Returns the sums over all commands that are done, but Connect. */
+struct gateway_work
+queue_get_work(const struct queue *q)
+{
+    return q->work;
 }
 
 bool

@@ -44,6 +44,7 @@
 #include "base/clock.h"
 #include "gateway/pool.h"
 #include "wire/cm-msg.h"
+#include "wire/gateway-msg.h"
 
 #define QUEUE_LEASE_NS CLOCK_NS_PER_S
 #define QUEUE_LOST_NS (CM_LOST_MS * CLOCK_NS_PER_MS)
@@ -125,6 +126,7 @@ void queue_set_quiescing(struct queue *, bool is_quiescing);
 const char *queue_get_host(const struct queue *);
 void queue_admit_host(struct queue *);
 uint64_t queue_get_oldest_ns(const struct queue *, uint64_t now_ns);
+struct gateway_work queue_get_work(const struct queue *);
 bool queue_has_open_write(const struct queue *);
 struct queue_facts queue_get_facts(const struct queue *);
 

@@ -43,9 +43,11 @@
 #include "agent/port/registry.h"
 #include "agent/port/session.h"
 #include "agent/privileges.h"
+#include "agent/report/array-work.h"
 #include "agent/report/commands.h"
 #include "agent/report/top.h"
 #include "agent/report/trace.h"
+#include "agent/report/vm-health.h"
 #include "agent/rules/rules.h"
 #include "agent/tap-maker.h"
 #include "agent/ud/companion.h"
@@ -445,6 +447,8 @@ run_once(struct ovs_view *view, struct host_config *hc)
     companion_run();
     top_run();
     trace_run();
+    array_work_run();
+    vm_health_run();
     state_writer_run();
 }
 
@@ -466,6 +470,8 @@ wait_once(const struct agent_exit *exit, struct ovs_view *view,
     vm_user_wait();
     last_policy_wait();
     top_wait();
+    trace_wait();
+    vm_health_wait();
     state_writer_wait();
     events_wait();
     unixctl_server_wait(unixctl);

@@ -62,7 +62,8 @@ const struct appctl_usage appctl_usages[] = {
     { "pvrdma/replace-gateways", "[port] [--end-traffic]" },
     { "pvrdma/retry-streams", "" },
     { "pvrdma/top", "[port] [--interval=ms] [--format=json]" },
-    { "pvrdma/trace", "src-port dst [--qp-type=RC|UC|UD] [--format=json]" },
+    { "pvrdma/trace", "src-port dst [--qp-type=RC|UC|UD] [--probe[=ms]] "
+                      "[--array-port=n] [--format=json]" },
     { NULL, NULL },
 };
 

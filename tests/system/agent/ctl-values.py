@@ -104,14 +104,15 @@ host-del h; switch-del s; cdi'''
 CHANGES = '''--may-exist switch-add s; --may-exist switch-add-host s h;
 switch-set s path=tcp; apply other.pvrdma;
 --may-exist portgroup-add s g; portgroup-set s g max-qp=5;
---may-exist port-add s p group=g; portgroup-unset s g max-qp;
-port-set s p max-cq=2; port-unset s p max-cq; --may-exist uplink-add s h d;
+--may-exist port-add s p portgroup=g; --if-exists portgroup-unset s g max-qp;
+port-set s p max-cq=2; --if-exists port-unset s p max-cq;
+--may-exist uplink-add s h d;
 --may-exist native-add s 10.0.0.1; host-drain h;
 --end-traffic host-drain h; host-undrain h;
 set-connection ptcp:0:127.0.0.1; del-connection; set-ssl /k /c /a; del-ssl;
 set Host h hostname=x; add Host h external_ids a=b;
 remove Host h external_ids a; --if-exists native-del s 10.0.0.1;
-uplink-set s h d priority=1; uplink-unset s h d priority;
+uplink-set s h d priority=1; --if-exists uplink-unset s h d priority;
 --if-exists uplink-del s h d; --if-exists port-del s p;
 --if-exists portgroup-del s g; --if-exists switch-del-host s h;
 --if-exists host-del h; --if-exists switch-del s;
@@ -161,7 +162,8 @@ def every_column():
                 ['Pvrdma', {'op': 'insert', 'table': table, 'row': row}])))
     assert query('port-list')['data'][0][3:5] == ['h', 'up']
     write_file()
-    for line in COMMANDS.split(';') + ['doctor', '--force switch-del s',
+    for line in COMMANDS.split(';') + ['doctor', 'status',
+                                       '--force switch-del s',
                                        '--force host-del h']:
         for options in '--dry-run ', '--dry-run --format=json ':
             done = try_ctl(options + line)
@@ -174,8 +176,9 @@ def every_command():
     assert done.returncode == 1 and json.loads(done.stdout), done
 
     os.makedirs(os.path.join(os.environ['OVS_RUNDIR'], 'pvrdma', 'p'))
-    walked = {'doctor', 'host-join', 'host-leave',      # See join.py.
+    walked = {'status', 'doctor', 'host-join', 'host-leave',    # See join.py.
               'bundle',                                 # See monitoring.py.
+              'ping', 'top',                # See vm-gateway-alerts.py.
               'host-ok-to-stop',            # See vm-gateway-fabrics.py.
               'vm-attach', 'vm-detach'}                 # See tests/attach.
     write_file()
@@ -209,6 +212,32 @@ def changes():
     for line in CHANGES.split(';'):
         told = [query(dry + line)['changed'] for dry in ('--dry-run ', '') * 2]
         assert told == [True, True, False, False], (line, told)
+
+
+def status():
+    """Faults come first, by hostname, and fit a screen."""
+    uuid = '7a516dfa-0000-4000-8000-000000000000'
+    add_host(uuid)
+    ctl(f'set Host {uuid} hostname=north -- switch-add s')
+    summary = {line['check']: line for line in query('status')}
+    assert summary['hosts']['alive'] == 1 and not summary['paths']['total']
+    for i in range(30):
+        ctl(f'port-add s p{i} -- create Port_Binding switch=s port=p{i} '
+            f'host={uuid} up=true ids=namespace starved=true '
+            + ('live_arrays=a' if i < 29 else 'lost_arrays=b'))
+    done = try_ctl('status')
+    lines = done.stdout.splitlines()
+    assert done.returncode == 1 and len(lines) <= 24, done
+    assert lines[0].startswith('FAIL') and 'p29 on north' in lines[0], lines
+    assert '17 further' in done.stdout and '29 of 30 live' in lines[-1], lines
+    assert try_ctl('status --format=json').stdout.count('starved') == 30
+
+    ctl(f'set Host_Private {uuid} alive_at=1')
+    assert 'north is dead' in try_ctl('status').stdout
+    ctl(f'set Host {uuid} drain=true')
+    assert '1 drained (north)' in ctl('status')
+    done = try_ctl('--db=unix:absent status')
+    assert done.returncode == 1, done
 
 
 def late_reader():

@@ -38,6 +38,10 @@ usage(void)
 usage: %s [OPTIONS] COMMAND [ARG...] [-- COMMAND [ARG...]]...\n\
 \n\
 At a glance:\n\
+  status                      print the cluster's faults, and a summary\n\
+  top [--interval=MS] [PORT]  print this host's traffic, and its arrays\n\
+  ping [--array-port=N] PORT DESTINATION\n\
+                              try an array or a peer without the guest\n\
   show                        print switches, ports and hosts\n\
   graph                       print a graph in the language of Graphviz\n\
   bundle FILE                 collect reports and logs for a bug report\n\
@@ -394,4 +398,29 @@ pvctl_options_parse(int argc, char *argv[], struct shash *command_options)
     free(short_options);
     free(letters);
     return take_late_options(argc, argv);
+}
+
+/* For a command that runs alone.  Returns true if 'word' names a format, which
+ * then is the one of the output. */
+bool
+pvctl_options_take_format(const char *word)
+{
+    bool is_json = !strcasecmp(word, "--format=json");
+
+    if (!is_json && strcasecmp(word, "--format=text") != 0) {
+        return false;
+    }
+    pvctl_options.style.format = is_json ? TF_JSON : TF_TABLE;
+    return true;
+}
+
+/* Ends the program unless the output is to be text or JSON. */
+void
+pvctl_options_require_plain(const char *command)
+{
+    if (pvctl_options.style.format == TF_CSV
+        || pvctl_options.style.format == TF_HTML) {
+        ctl_fatal("%s: the output is text or JSON; use --format=json",
+                  command);
+    }
 }

@@ -45,5 +45,7 @@ pvctl_wants_json(void)
 {
     return pvctl_options.style.format == TF_JSON;
 }
+bool pvctl_options_take_format(const char *word);
+void pvctl_options_require_plain(const char *command);
 
 #endif /* pvctl-options.h */

@@ -147,6 +147,9 @@ check_host(struct outcome *o, const struct pvrec_switch *sw, const char *name)
         ds_put_format(&o->detail, "no agent has reported as host %s; check "
                       "external_ids:system-id and pvrdma-remote there",
                       o->host);
+    } else if (!pvctl_host_alive(o->host) && host->drain) {
+        o->state = "pending";
+        ds_put_format(&o->detail, "host %s is drained", o->host);
     } else if (!pvctl_host_alive(o->host)) {
         ds_put_format(&o->detail, "host %s is dead; start its agent", o->host);
     } else {

@@ -323,9 +323,30 @@ check_servers(struct doctor *doctor, const char *remote, bool optional)
     return hosts;
 }
 
-/* Checks the database, and the hosts that it or the agent knows. */
+/* Checks the way to the host 'name', which the agent knows. */
 void
-doctor_check_cluster(struct doctor *doctor)
+doctor_check_peer(struct doctor *doctor, const char *name)
+{
+    const struct json *hosts = probe_get(doctor->health, "hosts", JSON_ARRAY);
+    const struct json *host = NULL;
+    struct probe probes[2];
+
+    for (size_t i = 0; (host = probe_get_element(hosts, i)); i++) {
+        if (!strcmp(probe_get_string(host, "name"), name)) {
+            probe_peers(doctor, &host, 1, probes);
+            report_peer(doctor, host, probes);
+            probe_uninit(&probes[0]);
+            probe_uninit(&probes[1]);
+            return;
+        }
+    }
+    doctor_report(doctor, DOCTOR_FAIL, "peer", "run \"pvrdma-ctl doctor\"",
+                  "the agent has not told the address of host %s", name);
+}
+
+/* Returns the rows of table Host, which the caller destroys, or NULL. */
+struct json *
+doctor_check_database(struct doctor *doctor)
 {
     bool in_cluster = doctor->remote && doctor->remote[0];
     struct json *hosts = NULL;
@@ -349,8 +370,17 @@ doctor_check_cluster(struct doctor *doctor)
                       "the agent then reconnects within seconds",
                       "the agent is not connected");
     }
+    return hosts;
+}
 
+/* Checks the database, and the hosts that it or the agent knows. */
+void
+doctor_check_cluster(struct doctor *doctor)
+{
     const struct json *known = probe_get(doctor->health, "hosts", JSON_ARRAY);
+    bool in_cluster = doctor->remote && doctor->remote[0];
+    struct json *hosts = doctor_check_database(doctor);
+
     if (hosts || known) {
         check_peers(doctor, hosts ? hosts : known);
     } else if (in_cluster) {

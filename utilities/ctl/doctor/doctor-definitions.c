@@ -48,6 +48,10 @@ check_outcome(struct ctl_context *ctx, const struct pvrec_switch *sw,
         || (!strcmp(o->kind, "port") && !pvctl_is_member(sw, o->host))) {
         return;
     }
+    if (r->doctor->summarize && pvctl_host_find(o->host)
+        && !pvctl_host_alive(o->host)) {
+        return;                 /* The host has one line for all. */
+    }
     r->n_seen++;
     if (failed || o->note) {
         doctor_report(r->doctor, DOCTOR_FAIL, "definition", NULL,
@@ -150,7 +154,7 @@ review(struct review *r)
         check_peers(r, sw);
         is_added = is_added || (host && pvctl_is_member(sw, host));
     }
-    if (r->n_seen && !r->n_wrong) {
+    if (r->n_seen && !r->n_wrong && !r->doctor->summarize) {
         doctor_report(r->doctor, DOCTOR_OK, "definition", NULL,
                       "%"PRIuSIZE" defined, and none has failed", r->n_seen);
     }
@@ -188,9 +192,14 @@ doctor_check_definitions(struct doctor *doctor, const char *server)
         hostnames_read(idl);
         doctor_read_heartbeats(doctor, idl);
         review(&r);
-        doctor_check_upgrade(doctor, idl);
+        if (doctor->summarize) {
+            doctor->summarize(doctor, idl);
+        } else {
+            doctor_check_upgrade(doctor, idl);
+        }
     } else {
-        doctor_report(doctor, DOCTOR_SKIP, "definition",
+        doctor_report(doctor, doctor->summarize ? DOCTOR_FAIL : DOCTOR_SKIP,
+                      "definition", "check that most of the servers run, or "
                       "give a longer --timeout", "%s did not send them",
                       server);
     }

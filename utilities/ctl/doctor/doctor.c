@@ -190,7 +190,7 @@ check_problems(struct doctor *doctor)
 
 /* Runs all checks.  'doctor' borrows from 'probes' afterward. */
 static void
-check_host(struct doctor *doctor, struct probe probes[N_LOCAL_PROBES])
+ask_host(struct doctor *doctor, struct probe probes[N_LOCAL_PROBES])
 {
     char *local = xasprintf("unix:%s/db.sock", ovs_rundir());
 
@@ -207,6 +207,12 @@ check_host(struct doctor *doctor, struct probe probes[N_LOCAL_PROBES])
     doctor->show = probes[SHOW].result;
     doctor->health = probes[HEALTH].result;
     read_config(doctor, &probes[CONFIG]);
+}
+
+static void
+check_host(struct doctor *doctor, struct probe probes[N_LOCAL_PROBES])
+{
+    ask_host(doctor, probes);
     if (doctor->host) {
         doctor_read_clock(doctor, doctor->host, &probes[HEALTH]);
     }
@@ -295,20 +301,14 @@ set_qemu(struct doctor *doctor, const char *program)
     doctor->qemu = program;
 }
 
-/* Stores the arguments in 'doctor'.  Returns true for output in JSON. */
-static bool
+static void
 parse_arguments(struct doctor *doctor, int argc, char *argv[])
 {
-    enum table_format format = pvctl_options.style.format;
-    unsigned int seconds = pvctl_options.timeout;
-
     for (int i = 1; i < argc; i++) {
         char *slash = strchr(argv[i], '/');
 
-        if (!strcasecmp(argv[i], "--format=json")) {
-            format = TF_JSON;
-        } else if (!strcasecmp(argv[i], "--format=text")) {
-            format = TF_TABLE;
+        if (pvctl_options_take_format(argv[i])) {
+            /* Done. */
         } else if (!strncmp(argv[i], "--qemu=", strlen("--qemu="))) {
             set_qemu(doctor, argv[i] + strlen("--qemu="));
         } else if (!strcmp(argv[i], "--qemu")) {
@@ -325,12 +325,63 @@ parse_arguments(struct doctor *doctor, int argc, char *argv[])
             doctor->port = argv[i];
         }
     }
-    if (format == TF_CSV || format == TF_HTML) {
-        ctl_fatal("doctor: the output is text or JSON; use --format=json");
-    }
+}
+
+static void
+begin(struct doctor *doctor, const char *command)
+{
+    unsigned int seconds = pvctl_options.timeout;
+
+    pvctl_options_require_plain(command);
     seconds = seconds ? MIN(seconds, 3600) : DEFAULT_TIMEOUT_S;
     doctor->timeout_ms = (int) seconds * 1000 / N_ROUNDS;
-    return format == TF_JSON;
+    doctor->findings = json_array_create_empty();
+    shash_init(&doctor->clocks);
+    doctor->private_key = pvctl_options.private_key;
+    doctor->certificate = pvctl_options.certificate;
+    doctor->ca_cert = pvctl_options.ca_cert;
+
+    /* The findings repeat what the libraries would log. */
+    vlog_set_levels(NULL, VLF_CONSOLE, VLL_EMER);
+    vlog_set_levels(NULL, VLF_SYSLOG, VLL_OFF);
+
+    /* Resolving a server's name blocks, outside the probes' deadlines. */
+    time_alarm((N_ROUNDS + 1) * doctor->timeout_ms / 1000 + GRACE_S);
+}
+
+/* Prints the findings, and returns the exit status. */
+static int
+finish(struct doctor *doctor, struct probe probes[N_LOCAL_PROBES])
+{
+    print_findings(doctor->findings, pvctl_wants_json());
+    for (size_t i = 0; i < N_LOCAL_PROBES; i++) {
+        probe_uninit(&probes[i]);
+    }
+    shash_destroy_free_data(&doctor->clocks);
+    json_destroy(doctor->findings);
+    free(doctor->host);
+    return doctor->failed ? EXIT_FAILURE : EXIT_SUCCESS;
+}
+
+/* Runs another 'command' that has findings, as doctor_main().  'check' gets a
+ * doctor that knows this host and its keys, and has found nothing yet. */
+int
+doctor_run(const char *command, const char *db,
+           void (*check)(struct doctor *, void *aux), void *aux)
+{
+    struct probe probes[N_LOCAL_PROBES] = { { .error = 0 } };
+    struct doctor doctor = { .db = db };
+
+    begin(&doctor, command);
+    if (!db || has_switch()) {
+        ask_host(&doctor, probes);
+        doctor_check_keys(&doctor);
+        json_destroy(doctor.findings);
+        doctor.findings = json_array_create_empty();
+        doctor.failed = false;
+    }
+    check(&doctor, aux);
+    return finish(&doctor, probes);
 }
 
 /* Runs the command in 'argv' and returns the exit status.  'db' is the
@@ -339,21 +390,11 @@ parse_arguments(struct doctor *doctor, int argc, char *argv[])
 int
 doctor_main(int argc, char *argv[], const char *db, const bool *changed)
 {
-    struct doctor doctor = { .db = db, .findings = json_array_create_empty() };
     struct probe probes[N_LOCAL_PROBES] = { { .error = 0 } };
-    bool as_json = parse_arguments(&doctor, argc, argv);
+    struct doctor doctor = { .db = db };
 
-    shash_init(&doctor.clocks);
-    doctor.private_key = pvctl_options.private_key;
-    doctor.certificate = pvctl_options.certificate;
-    doctor.ca_cert = pvctl_options.ca_cert;
-
-    /* The findings repeat what the libraries would log. */
-    vlog_set_levels(NULL, VLF_CONSOLE, VLL_EMER);
-    vlog_set_levels(NULL, VLF_SYSLOG, VLL_OFF);
-
-    /* Resolving a server's name blocks, outside the probes' deadlines. */
-    time_alarm((N_ROUNDS + 1) * doctor.timeout_ms / 1000 + GRACE_S);
+    parse_arguments(&doctor, argc, argv);
+    begin(&doctor, argv[0]);
     if (db && !doctor.port && !has_switch()) {
         doctor_report(&doctor, DOCTOR_SKIP, "host",
                       "run this command on each host, too",
@@ -372,13 +413,5 @@ doctor_main(int argc, char *argv[], const char *db, const bool *changed)
                                    json_array_at(doctor.findings, 0)),
                         "changed", json_boolean_create(*changed));
     }
-    print_findings(doctor.findings, as_json);
-
-    for (size_t i = 0; i < N_LOCAL_PROBES; i++) {
-        probe_uninit(&probes[i]);
-    }
-    shash_destroy_free_data(&doctor.clocks);
-    json_destroy(doctor.findings);
-    free(doctor.host);
-    return doctor.failed ? EXIT_FAILURE : EXIT_SUCCESS;
+    return finish(&doctor, probes);
 }

@@ -4,14 +4,16 @@
 #ifndef CTL_DOCTOR_DOCTOR_H
 #define CTL_DOCTOR_DOCTOR_H 1
 
-/* The command "doctor".
- * =====================
+/* The commands "doctor", "status" and "ping".
+ * ===========================================
  *
- * Checks what a working port needs and prints a line for each check.  It runs
+ * The doctor checks what a working port needs, a line for each check.  It runs
  * outside pvrdma-ctl's transaction, because any server may be down.  There are
  * four rounds of probes, each with a deadline: this host's daemons, the
  * database servers, the definitions, the other hosts.  QEMU has a deadline of
  * its own.  A check whose input is missing is skipped.
+ *
+ * The other two make some of its checks and their own, and print alike.
  *
  * Place: main() calls doctor_main().  doctor.c has the arguments, the output
  * and the daemons; each doctor-SUBJECT.c the checks of one subject.
@@ -54,6 +56,10 @@ struct doctor {
     const char *qemu;           /* The program that runs VMs, or NULL. */
     int timeout_ms;             /* Of one round of probes. */
 
+    /* Of "status", or NULL.  It gets the rows, in place of the upgrade's
+     * checks. */
+    void (*summarize)(struct doctor *, const struct ovsdb_idl *);
+
     /* From the Open_vSwitch database; NULL where it did not answer. */
     char *host;                 /* This host's name. */
     const char *remote;         /* external_ids:pvrdma-remote, or "". */
@@ -85,6 +91,10 @@ struct doctor {
 };
 
 int doctor_main(int argc, char *argv[], const char *db, const bool *changed);
+int doctor_status_main(int argc, char *argv[], const char *db);
+int doctor_ping_main(int argc, char *argv[], const char *db);
+int doctor_run(const char *command, const char *db,
+               void (*check)(struct doctor *, void *aux), void *aux);
 
 void doctor_report(struct doctor *, enum doctor_status, const char *check,
                    const char *remedy, const char *format, ...)
@@ -99,7 +109,9 @@ bool doctor_check_expiry(struct doctor *, const struct expiry_chain *,
 void doctor_fetch_expiry(struct doctor *, const char *target,
                          const struct probe *, struct expiry_chain *);
 void doctor_check_server_keys(struct doctor *);
+struct json *doctor_check_database(struct doctor *);
 void doctor_check_cluster(struct doctor *);
+void doctor_check_peer(struct doctor *, const char *host);
 void doctor_check_definitions(struct doctor *, const char *server);
 void doctor_check_upgrade(struct doctor *, const struct ovsdb_idl *);
 void doctor_check_device_socket(struct doctor *, const char *port);

@@ -447,19 +447,38 @@ put_turn(const struct rows *rows, const struct pvrec_port_binding *row,
                                                         : port->path.reason;
 }
 
-/* The last agent's stay until this one has read them. */
 static void
-set_lost_arrays(const struct rows *rows, const struct pvrec_port_binding *row,
-                const struct port *port)
+set_arrays(const struct pvrec_port_binding *row, const struct sset *addresses,
+           void (*set)(const struct pvrec_port_binding *, const char **,
+                       size_t))
 {
-    if (port->knows_lost_arrays
-        && ovsdb_idl_server_has_column(rows->idl,
-                                       &pvrec_port_binding_col_lost_arrays)) {
-        const char **arrays = sset_sort(&port->lost_arrays);
+    const char **arrays = sset_array(addresses);
 
-        pvrec_port_binding_set_lost_arrays(row, arrays,
-                                           sset_count(&port->lost_arrays));
-        free((void *) arrays);
+    set(row, arrays, sset_count(addresses));
+    free((void *) arrays);
+}
+
+/* The last agent's lost arrays stay until this one has read them, and its
+ * crash until the next. */
+static void
+set_health(const struct rows *rows, const struct pvrec_port_binding *row,
+           const struct port *port)
+{
+    const struct port_health *h = &port->health;
+
+    if (!ovsdb_idl_server_has_column(rows->idl,
+                                     &pvrec_port_binding_col_lost_arrays)) {
+        return;
+    }
+    if (port->knows_lost_arrays) {
+        set_arrays(row, &port->lost_arrays,
+                   pvrec_port_binding_set_lost_arrays);
+    }
+    set_arrays(row, &h->live_arrays, pvrec_port_binding_set_live_arrays);
+    set_arrays(row, &h->slow_arrays, pvrec_port_binding_set_slow_arrays);
+    pvrec_port_binding_set_starved(row, h->is_starved);
+    if (h->crashed_at) {
+        pvrec_port_binding_set_crashed_at(row, h->crashed_at);
     }
 }
 
@@ -488,7 +507,7 @@ set_binding(const struct rows *rows, const struct pvrec_port_binding *row,
     pvrec_port_binding_set_hw_version(row, port->options.hw_version);
     pvrec_port_binding_set_ids(row, port_ids_name(&port->options));
     pvrec_port_binding_set_options(row, &options);
-    set_lost_arrays(rows, row, port);
+    set_health(rows, row, port);
     smap_destroy(&options);
 }
 

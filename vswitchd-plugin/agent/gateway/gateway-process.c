@@ -31,15 +31,21 @@ static struct vlog_rate_limit rl = VLOG_RATE_LIMIT_INIT(5, 20);
 
 #define ERROR_FILE_SIZE 4096
 
-/* Takes 'text'. */
 static void
-note_failure(struct gateway_process *p, uint32_t count, char *text)
+make_printable(char *text)
 {
     for (char *c = text; *c; c++) {
         if (*c < ' ' || *c > '~') {
             *c = '?';
         }
     }
+}
+
+/* Takes 'text'. */
+static void
+note_failure(struct gateway_process *p, uint32_t count, char *text)
+{
+    make_printable(text);
     VLOG_WARN_RL(&rl, "%s: %s", p->name, text);
     if (!nullable_string_is_equal(text, p->failure)) {
         history_add("%s: %s", p->name, text);
@@ -69,6 +75,7 @@ disconnect(struct gateway_process *p)
     p->pid = 0;
     p->config = NULL;
     p->has_reported = false;
+    memset(p->counted, 0, sizeof p->counted);
 }
 
 static void
@@ -93,9 +100,13 @@ copy_status(struct gateway_status *to, const struct gateway_status *packet)
     size_t size = gateway_link_size(packet->version);
     size_t offset = gateway_links_offset(packet->version);
 
-    memset(to->nqn, 0, sizeof to->nqn);
+    memset(to, 0, offsetof(struct gateway_status, links));
     memcpy(to, packet, offset);
     to->nqn[sizeof to->nqn - 1] = '\0';
+    to->n_accounts = MIN(to->n_accounts, GATEWAY_MAX_ACCOUNTS);
+    to->progress.n_done = MIN(to->progress.n_done, GATEWAY_N_STEPS);
+    to->progress.failure[sizeof to->progress.failure - 1] = '\0';
+    make_printable(to->progress.failure);
     for (uint32_t i = 0; i < packet->n_links; i++) {
         to->links[i] = (struct gateway_link) { .is_live = 0 };
         memcpy(&to->links[i], (const uint8_t *) packet + offset + i * size,
@@ -108,12 +119,16 @@ handle_status(struct gateway_process *p, const struct gateway_status *status)
 {
     uint32_t n_new = status->n_failures - p->status->n_failures;
 
-    /* An earlier agent has counted those of an adopted process. */
-    if (n_new && (p->pid || p->has_reported)) {
+    /* An earlier agent has counted what an adopted process has done. */
+    bool is_adopted = !p->pid && !p->has_reported;
+    if (n_new && !is_adopted) {
         note_failure(p, n_new,
                      xmemdup0(status->failure, sizeof status->failure));
     }
     copy_status(p->status, status);
+    for (uint32_t i = 0; is_adopted && i < p->status->n_accounts; i++) {
+        p->counted[i] = p->status->accounts[i].total;
+    }
     p->has_reported = true;
     if (n_new && !status->listens) {
         disconnect(p);

@@ -12,8 +12,8 @@
  * Life cycle: init, then any number of attempts to start or to adopt a
  * process, and uninit.
  *
- * Trust: as wire/gateway-msg.h.  'status' has a valid count, and 'failure' is
- * printable. */
+ * Trust: as wire/gateway-msg.h.  'status' has valid counts, and the failures
+ * are printable. */
 
 #include <sys/types.h>
 
@@ -34,6 +34,7 @@ struct gateway_process {
     struct gateway_config *config;      /* The latest, or NULL. */
     struct gateway_status *status;      /* The latest, or an empty one. */
     bool has_reported;          /* 'status' is the process's. */
+    struct gateway_work counted[GATEWAY_MAX_ACCOUNTS];  /* By array-work.c. */
 
     /* Of all processes so far. */
     uint64_t n_failures;

@@ -455,6 +455,7 @@ configure(struct gateway *g)
                         &g->port->path, g->uplink,
                         ended && g->retirement ? ended : "");
     judge_nqn(g, &config);
+    config.probe = g->probe;
     gateway_process_configure(&g->process, &config);
     free(key);
 }
@@ -680,10 +681,9 @@ gateways_are_known(void)
     return !is_database_unread();
 }
 
-/* Returns the GID of the gateway by which 'vm' reaches 'array', or NULL while
- * that starts.  The path decision must have chosen a gateway. */
-const uint8_t *
-gateways_ask(const struct port *vm, const uint8_t array[16])
+/* Returns the gateway by which 'vm' reaches 'array', and has it started. */
+static struct gateway *
+ask(const struct port *vm, const uint8_t array[16])
 {
     const struct gateway *found = NULL;
     struct array_sources sources;
@@ -703,11 +703,48 @@ gateways_ask(const struct port *vm, const uint8_t array[16])
     if (g->process.status->listens) {
         update_retirement(g);
         configure(g);
-        return g->port->id.gids[0];
-    }
-    if (!g->is_asked && g->process.socket.fd < 0) {
+    } else if (!g->is_asked && g->process.socket.fd < 0) {
         g->is_asked = true;
         run_soon();
     }
-    return NULL;
+    return g;
+}
+
+/* Returns the GID of the gateway by which 'vm' reaches 'array', or NULL while
+ * that starts.  The path decision must have chosen a gateway. */
+const uint8_t *
+gateways_ask(const struct port *vm, const uint8_t array[16])
+{
+    const struct gateway *g = ask(vm, array);
+
+    return g->process.status->listens ? g->port->id.gids[0] : NULL;
+}
+
+/* As gateways_ask(), but returns the gateway.  That gets 'probe' unless it has
+ * one, until gateways_end_probe(). */
+const struct gateway *
+gateways_probe(const struct port *vm, const struct gateway_probe *probe)
+{
+    struct gateway *g = ask(vm, probe->array);
+
+    if (!g->probe.serial) {
+        g->probe = *probe;
+        run_soon();
+        poll_immediate_wake();
+    }
+    return g;
+}
+
+void
+gateways_end_probe(uint32_t serial)
+{
+    struct gateway *g = NULL;
+
+    HMAP_FOR_EACH (g, node, &gateways) {
+        if (g->probe.serial == serial) {
+            g->probe.serial = 0;
+            run_soon();
+            poll_immediate_wake();
+        }
+    }
 }

@@ -62,6 +62,8 @@ struct gateway {
     size_t n_paths;
     struct token_bucket changes;        /* Of those. */
 
+    struct gateway_probe probe;         /* For array-probe.c. */
+
     bool is_asked;              /* A request waits for a process. */
     bool awaits_arrays;         /* A new database has yet to list them. */
     bool listened;              /* At the last gateways_run(). */
@@ -75,6 +77,9 @@ bool gateways_run(void);
 void gateways_wait(void);
 
 const uint8_t *gateways_ask(const struct port *vm, const uint8_t array[16]);
+const struct gateway *gateways_probe(const struct port *vm,
+                                     const struct gateway_probe *);
+void gateways_end_probe(uint32_t serial);
 
 /* Look-ups. */
 const struct hmap *gateways_get_all(void);

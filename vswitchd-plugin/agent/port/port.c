@@ -76,6 +76,8 @@ port_create(const char *name, uint32_t first_qpn)
     backlog_init(&port->backlog);
     smap_init(&port->gateway_keys);
     sset_init(&port->lost_arrays);
+    sset_init(&port->health.live_arrays);
+    sset_init(&port->health.slow_arrays);
     return port;
 }
 
@@ -128,6 +130,8 @@ port_destroy(struct port *port, bool remove_socket)
     rate_limit_uninit(&port->limit);
     separation_uninit(&port->separation);
     sset_destroy(&port->lost_arrays);
+    sset_destroy(&port->health.live_arrays);
+    sset_destroy(&port->health.slow_arrays);
     free(port->mark);
     free(port->host_nqns);
     free(port->options_key);

@@ -68,6 +68,17 @@ struct port_failures {
     uint64_t n_unlogged;                /* Since the last line. */
 };
 
+/* Of a VM's or a gateway's port: agent/report/vm-health.h. */
+struct port_health {
+    struct sset live_arrays;    /* A VM's. */
+    struct sset slow_arrays;    /* A gateway's. */
+    bool is_starved;            /* In the last window... */
+    long long int window_start; /* ...before this time_msec()... */
+    uint64_t waited_ns;         /* ...when the port had waited so long. */
+    long long int crashed_at;   /* time_wall_msec() of the last crash, or 0. */
+    uint64_t told_crashes;      /* The port's 'n_crashes' at the last look. */
+};
+
 struct port {
     struct hmap_node node;      /* In the registry, by name. */
     char *name;                 /* Immutable. */
@@ -153,8 +164,8 @@ struct port {
     struct traffic past[N_TRAFFIC];     /* Of sessions that ended. */
     struct port_failures failures;
     uint64_t n_gateway_failures;        /* Of its gateways that have ended. */
-    uint64_t n_crashes;         /* Of its VM's device... */
-    long long int crashed_at;   /* ...the last at this time_msec(). */
+    uint64_t n_crashes;         /* Of its VM's device. */
+    struct port_health health;
     uint64_t waited_ns;         /* For a processor: report/cpu-wait.h. */
     uint64_t n_retransmissions; /* Of TCP, on its streams to other hosts. */
     uint64_t n_replaced;        /* Such streams that got a successor. */

@@ -104,7 +104,7 @@ struct session {
     unsigned long *rows_used;
     struct counters_seen *seen; /* By row: what was in it last time. */
     struct traffic traffic[N_TRAFFIC];  /* Up to then. */
-    uint64_t waited_ns;         /* At the last cpu_wait_sample(). */
+    uint64_t waited_ns;         /* At the last cpu_wait_get_ns(). */
 
     /* Packets that wait for room. */
     struct ovs_list queue;

@@ -198,7 +198,7 @@ note_crash(struct session *s)
 {
     s->vm->has_crashed = true;
     s->port->n_crashes++;
-    s->port->crashed_at = time_msec();
+    s->port->health.crashed_at = time_wall_msec();
     VLOG_WARN_RL(&rl, "%s: %s", s->port->name, VM_SESSION_CRASHED);
     history_add("%s: %s", s->port->name, VM_SESSION_CRASHED);
 }

@@ -32,8 +32,8 @@ read_thread(const char *path)
 
 /* Adds what 's' has waited since the last call to its port's 'waited_ns'.  The
  * first call adds nothing, since the process may be older than the agent. */
-void
-cpu_wait_sample(struct session *s)
+static void
+sample(struct session *s)
 {
     char *pattern = xasprintf("/proc/%ld/task/*/schedstat", (long int) s->pid);
     uint64_t ns = 0;
@@ -50,4 +50,18 @@ cpu_wait_sample(struct session *s)
     }
     s->waited_ns = ns;
     free(pattern);
+}
+
+/* Returns the sum for the devices or the gateway that 'port' has had. */
+uint64_t
+cpu_wait_get_ns(struct port *port)
+{
+    struct session *s = NULL;
+
+    LIST_FOR_EACH (s, node, &port->sessions) {
+        if (s->vm || port->gateway_for) {
+            sample(s);
+        }
+    }
+    return port->waited_ns;
 }

@@ -10,10 +10,12 @@
  * That is the sum over its threads of the time in which they could have run.
  * It is 0 on a kernel without schedstat, and for another PID namespace.
  *
- * Place: metrics.c, at each scrape. */
+ * Place: metrics.c, top-arrays.c and vm-health.c. */
 
-struct session;
+#include <stdint.h>
 
-void cpu_wait_sample(struct session *);
+struct port;
+
+uint64_t cpu_wait_get_ns(struct port *);
 
 #endif /* agent/report/cpu-wait.h */

@@ -29,8 +29,9 @@
 /* How long a failure is shown. */
 #define FAILURE_MS (10 * 60 * 1000LL)
 
-static const char *
-format_address(const uint8_t gid[16], char text[INET6_ADDRSTRLEN])
+/* Returns 'text'. */
+const char *
+gateway_report_address(const uint8_t gid[16], char text[INET6_ADDRSTRLEN])
 {
     struct in6_addr address;
 
@@ -46,9 +47,9 @@ link_to_json(const struct gateway_link *link)
     char text[INET6_ADDRSTRLEN];
 
     json_object_put_string(json, "array",
-                           format_address(link->route.array, text));
+                           gateway_report_address(link->route.array, text));
     json_object_put_string(json, "source",
-                           format_address(link->route.source, text));
+                           gateway_report_address(link->route.source, text));
     put_int(json, "array_port", link->port);
     put_int(json, "queue", link->queue);
     put_int(json, "qpn", link->qpn);
@@ -293,7 +294,8 @@ source_to_json(const struct port *port, const uint8_t array[16])
     array_sources_find(registry_get_view(), &port->path, array, &sources);
     json_object_put_string(json, "uplink", sources.all[0].uplink->name);
     json_object_put_string(json, "source",
-                           format_address(sources.all[0].gid->raw, text));
+                           gateway_report_address(sources.all[0].gid->raw,
+                                                  text));
     json_object_put(json, "routed",
                     json_boolean_create(array_source_has_route(sources.all)));
     return json;
@@ -309,11 +311,12 @@ put_array(void *survey_, const uint8_t gid[16])
     /* Policy refuses without an errno. */
     path_decide(registry_get_view(), &survey->port->path, gid, PORT_QP_RC, &d);
     if (d.native && d.native->is_nvme && d.error) {
-        json_object_put_string(survey->arrays, format_address(gid, text),
+        json_object_put_string(survey->arrays,
+                               gateway_report_address(gid, text),
                                d.by_gateway ? "" : d.reason);
     }
     if (d.by_gateway) {
-        json_object_put(survey->sources, format_address(gid, text),
+        json_object_put(survey->sources, gateway_report_address(gid, text),
                         source_to_json(survey->port, gid));
     }
 }

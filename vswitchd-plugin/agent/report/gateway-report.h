@@ -8,10 +8,14 @@
  *
  * Place: report.c, report-text.c and health.c. */
 
+#include <netinet/in.h>
+
 struct ds;
 struct json;
 struct port;
 
+const char *gateway_report_address(const uint8_t gid[16],
+                                   char text[INET6_ADDRSTRLEN]);
 struct json *gateway_report_paths(const struct port *vm);
 void gateway_report_put(struct json *object, const struct port *);
 void gateway_report_format(struct ds *, const struct json *object);

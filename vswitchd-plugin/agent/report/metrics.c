@@ -31,6 +31,7 @@
 #include "agent/port/registry.h"
 #include "agent/port/session.h"
 #include "agent/port/vm-session.h"
+#include "agent/report/array-work.h"
 #include "agent/report/cpu-wait.h"
 #include "agent/report/gateway-report.h"
 #include "agent/report/qp-failures.h"
@@ -42,11 +43,9 @@
 #include "common/appctl.h"
 #include "common/escape.h"
 #include "common/expiry.h"
-#include "common/value.h"
 #include "openvswitch/dynamic-string.h"
 #include "openvswitch/json.h"
 #include "openvswitch/shash.h"
-#include "simap.h"
 #include "util.h"
 
 /* Identifier, name and help of each metric.  A name that ends in "_total" is
@@ -135,6 +134,14 @@
            "Time in which a thread waited for a processor.")                \
     METRIC(NVME_UP, "nvme_path_up",                                         \
            "1 if the VM's path to the array is live, 0 if it is lost.")     \
+    METRIC(NVME_COMMANDS, "nvme_commands_total",                            \
+           "I/O commands that are done.")                                   \
+    METRIC(NVME_BYTES, "nvme_bytes_total",                                  \
+           "The data of those commands.")                                   \
+    METRIC(NVME_ARRAY_TIME, "nvme_array_seconds_total",                     \
+           "Their time at the array and in the fabric.")                    \
+    METRIC(NVME_GATEWAY_TIME, "nvme_gateway_seconds_total",                 \
+           "Their time between the gateway and the guest.")                 \
     METRIC(NVME_OLDEST, "nvme_oldest_command_seconds",                      \
            "Age of the oldest I/O that the array has not answered.")        \
     METRIC(UPLINK_UP, "uplink_up", "1 if the uplink is up.")                \
@@ -401,21 +408,15 @@ put_gateway(struct page *page, const struct port *port)
 }
 
 static void
-put_cpu_wait(struct page *page, const struct port *port)
+put_cpu_wait(struct page *page, struct port *port)
 {
     size_t length = page->labels.length;
-    struct session *s = NULL;
 
     if (!port->path.for_vm && !port->gateway_for) {
         return;
     }
-    LIST_FOR_EACH (s, node, &port->sessions) {
-        if (s->vm || port->gateway_for) {
-            cpu_wait_sample(s);
-        }
-    }
     add_label(page, "process", port->gateway_for ? "gateway" : "device");
-    put_seconds(page, M_CPU_WAIT, port->waited_ns);
+    put_seconds(page, M_CPU_WAIT, cpu_wait_get_ns(port));
     ds_truncate(&page->labels, length);
 }
 
@@ -434,40 +435,33 @@ put_nvme_paths(struct page *page, const struct port *port)
     json_destroy(paths);
 }
 
-/* A gateway's host reports for its VM, wherever that is.  A retiring gateway
- * has the VM, the uplink and the array of its successor. */
+/* A gateway's host reports for its VM, wherever that is. */
 static void
 put_nvme_commands(struct page *page)
 {
-    struct simap oldest = SIMAP_INITIALIZER(&oldest);   /* By the labels. */
-    const struct simap_node *node = NULL;
-    const struct gateway *g = NULL;
+    static const char *const ops[GATEWAY_N_OPS] = { "read", "write", "other" };
+    const struct shash_node *node = NULL;
 
-    HMAP_FOR_EACH (g, node, gateways_get_all()) {
-        for (uint32_t i = 0; i < g->process.status->n_links; i++) {
-            const struct gateway_link *link = &g->process.status->links[i];
-            char text[INET6_ADDRSTRLEN];
-            struct in6_addr array;
+    SHASH_FOR_EACH (node, array_work_get_all()) {
+        const struct array_work *row = node->data;
 
-            memcpy(&array, link->route.array, sizeof array);
-            value_format_ip(&array, text);
-            ds_clear(&page->labels);
-            add_label(page, "switch", g->bridge);
-            add_label(page, "port", g->vm);
-            add_label(page, "array", text);
-            add_label(page, "uplink", g->uplink);
+        ds_clear(&page->labels);
+        add_label(page, "switch", row->bridge);
+        add_label(page, "port", row->vm);
+        add_label(page, "array", row->array);
+        add_label(page, "uplink", row->uplink);
+        put(page, M_NVME_OLDEST, row->oldest_s);
+        put_seconds(page, M_NVME_ARRAY_TIME, row->total.array_ns);
+        put_seconds(page, M_NVME_GATEWAY_TIME, row->total.gateway_ns);
 
-            const char *key = ds_cstr(&page->labels);
-            simap_put(&oldest, key, MAX(simap_get(&oldest, key),
-                                        link->oldest_s));
+        size_t length = page->labels.length;
+        for (size_t i = 0; i < GATEWAY_N_OPS; i++) {
+            add_label(page, "op", ops[i]);
+            put(page, M_NVME_COMMANDS, row->total.n_commands[i]);
+            put(page, M_NVME_BYTES, row->total.n_bytes[i]);
+            ds_truncate(&page->labels, length);
         }
     }
-    SIMAP_FOR_EACH (node, &oldest) {
-        ds_clear(&page->labels);
-        ds_put_cstr(&page->labels, node->name);
-        put(page, M_NVME_OLDEST, node->data);
-    }
-    simap_destroy(&oldest);
 }
 
 static void

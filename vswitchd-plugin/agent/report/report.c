@@ -507,7 +507,8 @@ report_show(const struct port *only)
             gateway_report_put(json, sorted[i]);
             if (sorted[i]->n_crashes) {
                 put_int(json, "crash_age_s",
-                        (time_msec() - sorted[i]->crashed_at) / 1000);
+                        MAX(0, time_wall_msec() - sorted[i]->health.crashed_at)
+                        / 1000);
             }
             if (only && port_is_of_pod(only)) {
                 json_object_put(json, "published", json_boolean_create(

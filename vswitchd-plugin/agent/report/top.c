@@ -15,6 +15,7 @@
 #include "agent/port/registry.h"
 #include "agent/port/session.h"
 #include "agent/report/report.h"
+#include "agent/report/top-arrays.h"
 #include "base/clock.h"
 #include "common/appctl.h"
 #include "common/escape.h"
@@ -50,6 +51,7 @@ struct top {
     long long int deadline;
     struct hmap readings;       /* Contains "struct reading"s. */
     struct shash waited_ns;     /* A uint64_t for each port, by name. */
+    struct shash cpu_waits;     /* Of top_arrays_begin(). */
 };
 
 /* A QP's counters, first time. */
@@ -281,6 +283,9 @@ format_text(const struct json *rows)
     for (size_t i = 0; i < json_array_size(rows); i++) {
         const struct json *row = json_array_at(rows, i);
 
+        if (!strcmp(get_string(row, "path"), TOP_ARRAY_PATH)) {
+            continue;
+        }
         if (!strcmp(get_string(row, "path"), DOWN_PATH)) {
             ds_put_format(&ds, "port %s is down: %s\n",
                           get_string(row, "port"), get_string(row, "reason"));
@@ -303,6 +308,7 @@ format_text(const struct json *rows)
                       get_int(row, "rx_bytes_s"),
                       get_int(row, "rx_messages_s"));
     }
+    top_arrays_format(rows, &ds);
     return ds_steal_cstr(&ds);
 }
 
@@ -404,6 +410,28 @@ add_limited_ports(struct json *rows, const struct top *top)
     free(sorted);
 }
 
+/* Adds an idle row for each VM and array.  Their bytes are in the rows of the
+ * gateways' ports already. */
+static void
+add_arrays(struct json *rows, const struct top *top)
+{
+    static const char *const zeros[] = {
+        "qps", "tx_bytes_s", "tx_messages_s", "rx_bytes_s", "rx_messages_s",
+    };
+    struct json *arrays = top_arrays_end(
+        &top->cpu_waits, MAX(1, time_msec() - top->started), top->only);
+
+    for (size_t i = 0; i < json_array_size(arrays); i++) {
+        struct json *row = json_deep_clone(json_array_at(arrays, i));
+
+        for (size_t j = 0; j < ARRAY_SIZE(zeros); j++) {
+            json_object_put(row, zeros[j], json_integer_create(0));
+        }
+        json_array_add(rows, row);
+    }
+    json_destroy(arrays);
+}
+
 /* The command. */
 
 static void
@@ -416,6 +444,7 @@ free_top(struct top *top)
     }
     hmap_destroy(&top->readings);
     shash_destroy_free_data(&top->waited_ns);
+    shash_destroy_free_data(&top->cpu_waits);
     ovs_list_remove(&top->node);
     free(top->only);
     free(top);
@@ -428,6 +457,7 @@ finish(struct top *top)
 
     add_limited_ports(rows, top);
     add_down_ports(rows, top->only);
+    add_arrays(rows, top);
     rows = top->as_json ? rows : escape_json(rows);
 
     char *text = top->as_json ? json_to_string(rows, JSSF_SORT)
@@ -498,9 +528,11 @@ run_command(struct unixctl_conn *conn, int argc, const char *argv[],
     };
     hmap_init(&top->readings);
     shash_init(&top->waited_ns);
+    shash_init(&top->cpu_waits);
     ovs_list_push_back(&tops, &top->node);
     for_each_qp(add_reading, top);
     read_waits(top);
+    top_arrays_begin(&top->cpu_waits);
 }
 
 void

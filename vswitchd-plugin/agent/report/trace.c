@@ -16,6 +16,7 @@
 #include "agent/cluster/remote-ports.h"
 #include "agent/connect/far-wish.h"
 #include "agent/connect/wish.h"
+#include "agent/gateway/array-probe.h"
 #include "agent/path/path.h"
 #include "agent/port/registry.h"
 #include "agent/port/session.h"
@@ -25,9 +26,14 @@
 #include "common/escape.h"
 #include "openvswitch/dynamic-string.h"
 #include "openvswitch/json.h"
+#include "openvswitch/poll-loop.h"
 #include "svec.h"
+#include "timeval.h"
 #include "unixctl.h"
 #include "util.h"
+
+#define PROBE_MS 4000           /* ovs-vswitchd waits 5 s for an answer. */
+#define MAX_PROBE_MS 60000
 
 struct trace {
     const struct port *src;
@@ -35,11 +41,14 @@ struct trace {
     char gid_string[INET6_ADDRSTRLEN];
     enum port_qp_type qp_type;
     bool as_json;
+    unsigned int probe_ms;      /* 0: nothing is sent. */
+    unsigned int array_port;
     const char *dst_down;       /* Why the port that was named is down. */
 
     struct path_decision decision;
     struct path_step steps[PATH_MAX_STEPS];
     size_t n_steps;
+    struct json *probed;        /* Of array_probe_run(), or NULL. */
 };
 
 static const struct qp_type_name {
@@ -117,6 +126,16 @@ parse_qp_type(const char *s, struct trace *t)
     return xasprintf("--qp-type must be RC, UC or UD, not \"%s\"", s);
 }
 
+/* Takes the number in 'option', which is "--NAME=NUMBER". */
+static char *
+parse_number(const char *option, unsigned int max, unsigned int *np)
+{
+    int n = (int) strcspn(option, "=");
+
+    return str_to_uint(option + n + 1, 10, np) && *np && *np <= max ? NULL
+           : xasprintf("%.*s must be 1 to %u", n, option, max);
+}
+
 static char *
 parse_arguments(int argc, const char *argv[], struct trace *t)
 {
@@ -125,6 +144,7 @@ parse_arguments(int argc, const char *argv[], struct trace *t)
     char *error = NULL;
 
     t->qp_type = PORT_QP_RC;
+    t->array_port = GATEWAY_PORT;
     for (int i = 1; i < argc && !error; i++) {
         if (!strcmp(argv[i], "--format=json")) {
             t->as_json = true;
@@ -132,11 +152,16 @@ parse_arguments(int argc, const char *argv[], struct trace *t)
             t->as_json = false;
         } else if (!strncmp(argv[i], "--qp-type=", 10)) {
             error = parse_qp_type(argv[i] + 10, t);
+        } else if (!strcmp(argv[i], "--probe")) {
+            t->probe_ms = PROBE_MS;
+        } else if (!strncmp(argv[i], "--probe=", 8)) {
+            error = parse_number(argv[i], MAX_PROBE_MS, &t->probe_ms);
+        } else if (!strncmp(argv[i], "--array-port=", 13)) {
+            error = parse_number(argv[i], UINT16_MAX, &t->array_port);
         } else if (argv[i][0] == '-' || n_words == 2) {
             error = xasprintf("pvrdma/trace: \"%s\" is too much; usage: "
-                              "pvrdma/trace src-port dst "
-                              "[--qp-type=RC|UC|UD] [--format=json]",
-                              argv[i]);
+                              "pvrdma/trace %s", argv[i],
+                              appctl_get_usage("pvrdma/trace"));
         } else {
             words[n_words++] = argv[i];
         }
@@ -359,6 +384,9 @@ format_text(const struct trace *t)
         escape_format(&ds, "because: %s\n", d->reason);
         ds_put_format(&ds, "the guest is told: %s\n", d->guest_reason);
     }
+    if (t->probed) {
+        array_probe_format(t->probed, &ds);
+    }
     return ds_steal_cstr(&ds);
 }
 
@@ -390,6 +418,16 @@ format_json(const struct trace *t)
         json_object_put(top, "uplinks", json_string_create_nocopy(
             uplink_proof_describe(get_proof(t))));
     }
+    if (get_proof(t) && get_proof(t)->state != UPLINK_PROOF_UNKNOWN) {
+        json_object_put(top, "uplinks_work", json_boolean_create(
+            get_proof(t)->state == UPLINK_PROOF_PASSED));
+    }
+    if (path_is_far(d->dst)) {
+        json_object_put_string(top, "host", d->dst->host->name);
+    }
+    if (t->probed) {
+        json_object_put(top, "probe", json_clone(t->probed));
+    }
     json_object_put(top, "relayed", json_boolean_create(is_relayed(t)));
     if (find_direct_peer(t)) {
         json_object_put(top, "direct", json_boolean_create(
@@ -415,11 +453,14 @@ format_json(const struct trace *t)
     return s;
 }
 
-/* A command that waits for the first verdict of the network's rules. */
+/* A command that waits for the first verdict of the network's rules, or for
+ * its probe. */
 struct request {
     struct ovs_list node;       /* In 'requests'. */
     struct unixctl_conn *conn;
     struct svec arguments;
+    long long int started;      /* time_msec(). */
+    struct array_probe probe;
 };
 
 static struct ovs_list requests = OVS_LIST_INITIALIZER(&requests);
@@ -438,13 +479,23 @@ answer(struct request *r, bool may_wait)
     } else {
         decide(&t);
         if (t.decision.is_asking && may_wait) {
+            r->probe.deadline = 0;
             return;
+        }
+        if (t.probe_ms && t.decision.by_gateway) {
+            r->probe.deadline = may_wait ? r->started + t.probe_ms : 0;
+            t.probed = array_probe_run(&r->probe, t.src, t.gid, t.array_port);
+            if (!t.probed) {
+                return;
+            }
         }
 
         char *text = t.as_json ? format_json(&t) : format_text(&t);
         appctl_reply(r->conn, text);
         free(text);
+        json_destroy(t.probed);
     }
+    array_probe_end(&r->probe);
     ovs_list_remove(&r->node);
     svec_destroy(&r->arguments);
     free(r);
@@ -457,6 +508,7 @@ run_trace(struct unixctl_conn *conn, int argc, const char *argv[],
     struct request *r = xzalloc(sizeof *r);
 
     r->conn = conn;
+    r->started = time_msec();
     for (int i = 0; i < argc; i++) {
         svec_add(&r->arguments, argv[i]);
     }
@@ -479,6 +531,18 @@ void
 trace_run(void)
 {
     answer_all(true);
+}
+
+void
+trace_wait(void)
+{
+    const struct request *r = NULL;
+
+    LIST_FOR_EACH (r, node, &requests) {
+        if (r->probe.deadline) {
+            poll_timer_wait_until(r->probe.deadline);
+        }
+    }
 }
 
 void

@@ -14,6 +14,7 @@
 
 void trace_init(void);
 void trace_run(void);
+void trace_wait(void);
 void trace_destroy(void);
 
 #endif /* agent/report/trace.h */

@@ -1,0 +1,279 @@
+/* SPDX-License-Identifier: Apache-2.0
+ * Copyright (c) 2026 The ovs-pvrdma authors.
+ */
+
+/* The command "status": the whole cluster on one screen, from the database. */
+
+#include <config.h>
+
+#include "ctl/doctor/doctor.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "common/escape.h"
+#include "common/gateway-keys.h"
+#include "common/ovs-compat.h"
+#include "common/roce-options.h"
+#include "ctl/base/probe.h"
+#include "ctl/base/pvctl-options.h"
+#include "ctl/db/pvctl.h"
+#include "timeval.h"
+#include "util.h"
+
+#define MAX_FAULT_LINES 14      /* With the summary, that is a screen. */
+#define CRASH_SHOWN_MS (60 * 60 * 1000LL)
+
+/* Of some things, how many are well. */
+struct tally {
+    size_t n, n_well;
+};
+
+static bool
+count(struct tally *tally, bool is_well)
+{
+    tally->n++;
+    tally->n_well += is_well;
+    return is_well;
+}
+
+/* Gives the last finding the member 'name'. */
+static void
+put_number(const struct doctor *doctor, const char *name, size_t n)
+{
+    const struct json *last = json_array_at(
+        doctor->findings, json_array_size(doctor->findings) - 1);
+
+    json_object_put(CONST_CAST(struct json *, last), name,
+                    json_integer_create((long long int) n));
+}
+
+static void
+report_tally(struct doctor *doctor, const char *check, const char *adjective,
+             struct tally tally)
+{
+    doctor_report(doctor, DOCTOR_OK, check, NULL,
+                  "%"PRIuSIZE" of %"PRIuSIZE" %s", tally.n_well, tally.n,
+                  adjective);
+    put_number(doctor, adjective, tally.n_well);
+    put_number(doctor, "total", tally.n);
+}
+
+/* Does what 'host' says count, and is nobody working on it? */
+static bool
+is_in_service(const char *host)
+{
+    const struct pvrec_host *row = pvctl_host_find(host);
+
+    return row && !row->drain && pvctl_host_alive(host);
+}
+
+static void
+check_hosts(struct doctor *doctor, const struct ovsdb_idl *idl)
+{
+    size_t n_alive = 0, n_drained = 0, n_dead = 0;
+    struct ds drained = DS_EMPTY_INITIALIZER;
+    const struct pvrec_host *host = NULL;
+
+    PVREC_HOST_FOR_EACH (host, idl) {
+        if (host->drain) {
+            ds_put_format(&drained, "%s%s", n_drained++ ? ", " : " (",
+                          host->name);
+        } else if (pvctl_host_alive(host->name)) {
+            n_alive++;
+        } else {
+            n_dead++;
+            doctor_report(doctor, DOCTOR_FAIL, "host",
+                          "run \"pvrdma-ctl doctor\" there", "%s is dead",
+                          host->name);
+        }
+    }
+    doctor_report(doctor, DOCTOR_OK, "hosts", NULL, "%"PRIuSIZE" alive, "
+                  "%"PRIuSIZE" dead, %"PRIuSIZE" drained%s%s", n_alive, n_dead,
+                  n_drained, ds_cstr(&drained), n_drained ? ")" : "");
+    put_number(doctor, "alive", n_alive);
+    put_number(doctor, "dead", n_dead);
+    put_number(doctor, "drained", n_drained);
+    ds_destroy(&drained);
+}
+
+static void
+check_uplink(struct doctor *doctor, struct tally *uplinks, const char *host,
+             const char *name, bool is_up)
+{
+    if (is_in_service(host) && !count(uplinks, is_up)) {
+        doctor_report(doctor, DOCTOR_FAIL, "uplink",
+                      "run \"pvrdma-ctl doctor\" there", "%s on %s is down",
+                      name, host);
+    }
+}
+
+static void
+check_uplinks(struct doctor *doctor, const struct ovsdb_idl *idl)
+{
+    static const char roce[] = ROCE_TYPE "/";
+    const struct pvrec_uplink *uplink = NULL;
+    const struct pvrec_host *host = NULL;
+    const struct smap_node *node = NULL;
+    struct tally uplinks = { .n = 0 };
+
+    PVREC_UPLINK_FOR_EACH (uplink, idl) {
+        check_uplink(doctor, &uplinks, uplink->host, uplink->name,
+                     !strcmp(uplink->state, "up"));
+    }
+    PVREC_HOST_FOR_EACH (host, idl) {
+        SMAP_FOR_EACH (node, &host->features) {
+            if (!strncmp(node->key, roce, strlen(roce))) {
+                check_uplink(doctor, &uplinks, host->name,
+                             strrchr(node->key, '/') + 1,
+                             !strncmp(node->value, "up", 2));
+            }
+        }
+    }
+    report_tally(doctor, "uplinks", "up", uplinks);
+}
+
+/* Reports 'fault', which it frees, of the binding 'b' or of the VM that it is
+ * a gateway for.  The remedy is to run 'command' for the VM. */
+static void
+report_port(struct doctor *doctor, enum doctor_status status,
+            const struct pvrec_port_binding *b, const char *command,
+            char *fault)
+{
+    const char *vm = smap_get_def(&b->options, GATEWAY_KEY_FOR, b->port);
+    char *remedy = xasprintf("run \"pvrdma-ctl %s %s\" there", command,
+                             SHELL_WORD(vm));
+
+    doctor_report(doctor, status, "port", remedy, "%s on %s: %s", vm, b->host,
+                  fault);
+    free(remedy);
+    free(fault);
+}
+
+static void
+check_vm(struct doctor *doctor, const struct pvrec_port_binding *b)
+{
+    for (size_t i = 0; i < b->n_lost_arrays; i++) {
+        report_port(doctor, DOCTOR_FAIL, b, "doctor", xasprintf(
+            "the path to the array %s is lost%s", b->lost_arrays[i],
+            b->n_live_arrays ? "" : ", and no other is live"));
+    }
+    for (size_t i = 0; i < b->n_slow_arrays; i++) {
+        report_port(doctor, DOCTOR_FAIL, b, "top", xasprintf(
+            "the array %s is slow, and has had an I/O for over 5 s",
+            b->slow_arrays[i]));
+    }
+    if (b->crashed_at > time_wall_msec() - CRASH_SHOWN_MS) {
+        report_port(doctor, DOCTOR_WARN, b, "doctor", xasprintf(
+            "the device crashed %lld min ago",
+            MAX(0, time_wall_msec() - b->crashed_at) / 60000));
+    }
+    if (b->starved) {
+        report_port(doctor, DOCTOR_WARN, b, "top", xasprintf(
+            "the %s is starved of processor time",
+            smap_get(&b->options, GATEWAY_KEY_FOR) ? "gateway" : "device"));
+    }
+}
+
+static void
+check_ports(struct doctor *doctor)
+{
+    struct tally ports = { .n = 0 }, paths = { .n = 0 };
+    const struct pvrec_port *port = NULL;
+
+    PVREC_PORT_FOR_EACH_BYINDEX (port, pvctl_indexes.port) {
+        const struct pvrec_port_binding *b = pvctl_port_holder(port);
+
+        if (!b) {
+            continue;
+        }
+        if (!smap_get(&b->options, GATEWAY_KEY_FOR) && is_in_service(b->host)
+            && !count(&ports, b->up)) {
+            report_port(doctor, DOCTOR_WARN, b, "doctor",
+                        xasprintf("it is down: %s", b->reason));
+        }
+        check_vm(doctor, b);
+        paths.n += b->n_live_arrays + b->n_lost_arrays;
+        paths.n_well += b->n_live_arrays;
+    }
+    report_tally(doctor, "ports", "up", ports);
+    report_tally(doctor, "paths", "live", paths);
+}
+
+static void
+summarize(struct doctor *doctor, const struct ovsdb_idl *idl)
+{
+    check_hosts(doctor, idl);
+    check_uplinks(doctor, idl);
+    check_ports(doctor);
+}
+
+/* Adds the findings of 'all' that have 'status'.  Text takes only so many as
+ * '*roomp' allows.  Returns the number of those left out. */
+static size_t
+take(struct doctor *doctor, const struct json *all, const char *status,
+     size_t *roomp)
+{
+    const struct json *finding = NULL;
+    size_t n_left = 0;
+
+    for (size_t i = 0; (finding = probe_get_element(all, i)); i++) {
+        if (strcmp(probe_get_string(finding, "status"), status) != 0) {
+            continue;
+        }
+        if (*roomp) {
+            --*roomp;
+            json_array_add(doctor->findings, json_clone(finding));
+        } else {
+            n_left++;
+        }
+    }
+    return n_left;
+}
+
+static void
+check_cluster(struct doctor *doctor, void *aux OVS_UNUSED)
+{
+    size_t room = pvctl_wants_json() ? SIZE_MAX : MAX_FAULT_LINES;
+
+    doctor->summarize = summarize;
+    if (!doctor->db && !doctor->remote) {
+        doctor->db = ctl_default_db();
+    }
+
+    struct json *hosts = doctor_check_database(doctor);
+    if (!hosts && !doctor->failed) {
+        doctor_report(doctor, DOCTOR_FAIL, "database", "run this command as "
+                      "root on a host or a server; a host outside a cluster "
+                      "needs \"pvrdma-ctl init-local\"",
+                      "none could be read, so the status is unknown");
+    }
+    json_destroy(hosts);
+
+    struct json *all = doctor->findings;
+    doctor->findings = json_array_create_empty();
+
+    size_t n_left = take(doctor, all, "fail", &room);
+    n_left += take(doctor, all, "warn", &room);
+    if (n_left) {
+        doctor_report(doctor, DOCTOR_WARN, "more", "give --format=json",
+                      "%"PRIuSIZE" further faults", n_left);
+    }
+    room = SIZE_MAX;
+    take(doctor, all, "skip", &room);
+    take(doctor, all, "ok", &room);
+    json_destroy(all);
+}
+
+/* As doctor_main(). */
+int
+doctor_status_main(int argc, char *argv[], const char *db)
+{
+    for (int i = 1; i < argc; i++) {
+        if (!pvctl_options_take_format(argv[i])) {
+            ctl_fatal("status: unexpected argument; usage: pvrdma-ctl "
+                      "[OPTIONS] status [--format=json]");
+        }
+    }
+    return doctor_run(argv[0], db, check_cluster, NULL);
+}
