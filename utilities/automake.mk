@@ -421,6 +421,7 @@ dist_cluster_DATA = \
 	utilities/cluster/keys.py \
 	utilities/cluster/rows.py \
 	utilities/cluster/server_keys.py \
+	utilities/cluster/site.py \
 	utilities/cluster/sizes.py \
 	utilities/cluster/unit.py
 
@@ -448,6 +449,7 @@ dist_attach_DATA = \
 	utilities/ctl/attach/placement.py \
 	utilities/ctl/attach/port.py \
 	utilities/ctl/attach/ram.py \
+	utilities/ctl/attach/remote.py \
 	utilities/ctl/attach/undo.py \
 	utilities/ctl/attach/virsh.py \
 	utilities/ctl/attach/xmltree.py

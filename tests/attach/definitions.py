@@ -96,6 +96,28 @@ def changes(host, line):
     return real['changed']
 
 
+@case('remote', 'libvirt - vm-attach reaches a host that may not define',
+      after='join')
+def remote(bed):
+    h1, h2 = bed.h1, bed.h2
+    name = "far $(vm)'s"
+    attach = f'{ATTACH}--host h2 {shlex.quote(name)} ip=10.0.0.9/24'
+    with h2.domain(name) as before:
+        export = h1.sh('pvrdma-ctl export')
+        h1.refuses(attach.replace('h2', 'h9'), 'needs SSH to h9')
+        h1.refuses(attach + ' --slot 99', 'h2: ')
+        want_same(h1.sh('pvrdma-ctl export'), export)
+        want_same(h2.xml(name), before)
+
+        want(changes(h1, attach), 'no change')
+        want('vfio-user-pci' in h2.xml(name), 'no device')
+        want('far-vm-s' in h2.sh('ovs-vsctl list-ports dvs0'), 'no port')
+        want(not changes(h1, attach), 'a change')
+        h1.refuses(attach + ' vlan=7', 'other settings')
+        h2.sh(DETACH + shlex.quote(name))
+        h1.sh('pvrdma-ctl --wait=hosts --if-exists port-del dvs0 far-vm-s')
+
+
 @case('undo', 'libvirt - vm-detach takes back all, and nothing else',
       after='join')
 def undo(bed):

@@ -22,8 +22,16 @@ from runner import want
 
 HOOK = 'etc/libvirt/hooks/qemu.d/ovs-pvrdma'
 
-# For "pvrdma-cluster keys", which needs only the other host's directories.
-SSH = '#!/bin/sh\n. "$PVRDMA_SANDBOX/$2/env"; shift 2; exec "$@"\n'
+# Gives a shell's line the other host's directories, and its libvirt.
+SSH = """#!/bin/sh
+test -e "$PVRDMA_SANDBOX/$2/env" || exit 255
+. "$PVRDMA_SANDBOX/$2/env"
+export LIBVIRT_DEFAULT_URI="qemu+unix:///session?socket=${HOME%/*}/$2-home/\\
+run/libvirt/libvirt-sock"
+unset PVRDMA_DB
+shift 2
+exec sh -c "$*"
+"""
 
 
 class Host(libvirt_lab.Host):

@@ -338,6 +338,7 @@ def accounts(site):
     site.vms['db'].ask('start')
 
     # keys.py and join.py type the first two, and ctl-file.py applies the file.
-    for pattern in '^h1# .* keys ', '--no-keys', '^pvrdma-definition':
+    for pattern in ('^h1# .* h3 --switch', '^h1# .* keys ', '--no-keys',
+                    '^pvrdma-definition'):
         site.read('cluster', pattern)
     assert not site.untyped, site.untyped

@@ -4,6 +4,7 @@
 
 keys.py         "keys": an authority, and the hosts' certificates
 server_keys.py  "start": the keys that a command leaves out
+site.py         "enable --switch": keys, servers and hosts, all by SSH
 sizes.py        the limits of the files that an operator gives
 unit.py         "enable": the server as a unit of systemd"""
 import os

@@ -82,13 +82,14 @@ def label(destination: str) -> str:
     return destination or 'this host'
 
 
-def run_on(destination: str, script: str) -> str:
+def run_on(destination: str, script: str,
+           remedy: str = 'the command needs root and a running Open vSwitch '
+           'on each host') -> str:
     ssh = ['ssh', '--', destination] if destination else []
     try:
         return output(*ssh, 'sh', '-e', text_in=ENTER + script)
     except Error as error:
-        raise Error(f'{label(destination)}: {error}; the command needs root '
-                    'and a running Open vSwitch on each host') from None
+        raise Error(f'{label(destination)}: {error}; {remedy}') from None
 
 
 def find_pem(kind: str, text: str) -> list[str]:
@@ -215,15 +216,20 @@ def issue(host: Host) -> None:
           f'{host.system_id}.')
 
 
-def make(destinations: list[str]) -> None:
-    """Signs nothing unless each host can take its keys."""
+def localize(destination: str) -> str:
+    """Returns '' for a name of this machine."""
     own = os.uname().nodename
     here = own, own.partition('.')[0], 'localhost'
+    return '' if destination in here else destination
+
+
+def make(destinations: list[str]) -> None:
+    """Signs nothing unless each host can take its keys."""
     os.umask(0o077)
     KEY_DIR.mkdir(exist_ok=True)
     by_id: dict[str, Host] = {}
-    for destination in destinations or [own]:
-        host = ask('' if destination in here else destination)
+    for destination in destinations or ['']:
+        host = ask(localize(destination))
         check_identity(host, by_id.setdefault(host.system_id, host))
     if not read_authority():
         make_authority()

@@ -214,6 +214,16 @@ def changes():
         assert told == [True, True, False, False], (line, told)
 
 
+def native_lists():
+    ctl('switch-add s -- native-add s "10.0.0.1, fd00::1,10.0.0.2" '
+        'protocol=nvme')
+    refused('native-add s 10.0.0.3,nonsense', 'nonsense')
+    refused('native-add s ,', 'a GID is')
+    ctl('native-del s 10.0.0.2,fd00::1')
+    assert ctl('export').count('protocol=nvme') == 1
+    assert len(query('native-list')['data']) == 1
+
+
 def status():
     """Faults come first, by hostname, and fit a screen."""
     uuid = '7a516dfa-0000-4000-8000-000000000000'

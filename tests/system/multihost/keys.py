@@ -7,6 +7,7 @@ usage: keys.py TEST...
 Runs in a bare sandbox with three packaged hosts, where "on" stands for ssh.
 Each test starts where the one before it ends.
 """
+import json
 import os
 import re
 import shutil
@@ -16,7 +17,7 @@ import time
 sys.dont_write_bytecode = True
 from commands import attempt, on, run_tests, vsctl, wait_for  # noqa: E402
 from ctl import howto_blocks                    # noqa: E402
-from far import restart                         # noqa: E402
+from far import restart, stop                   # noqa: E402
 from join import (      # noqa: E402
     PLAIN, SANDBOX, SERVER, ctl, join_as_released, setting)
 from verbs_peer import Peer, connect, talk      # noqa: E402
@@ -37,12 +38,67 @@ def set_id(host, system_id):
        f'external_ids:system-id={system_id}')
 
 
-def test_page():
+def prepare(*hosts):
     os.symlink('/bin/false', SANDBOX / 'bin/qemu-system-x86_64')
-    (SANDBOX / 'bin/ssh').write_text('#!/bin/sh\nshift; exec on "$@"\n')
+    os.symlink('/bin/true', SANDBOX / 'bin/systemctl')
+    (SANDBOX / 'bin/ssh').write_text(
+        '#!/bin/sh\nhost=$2; shift 2\n'
+        f'exec on "$host" {" ".join(PLAIN)} env '
+        '"SSH_CONNECTION=10.1.0.1 1 10.1.0.${host#h} 22" "$@"\n')
     (SANDBOX / 'bin/ssh').chmod(0o755)
-    for host in 'h1', 'h2', 'h3':
+    for host in hosts:
         ctl(host, 'host-leave')
+
+
+def test_site():
+    """The page's first command, with a host that fails, and one more."""
+    hosts = 'h1', 'h2', 'h3', 'h4'
+    prepare(*hosts)
+    first, second = (line.removeprefix('h1# ').split(maxsplit=1)[1] for line
+                     in howto_blocks('cluster.rst')[0][1].splitlines())
+    cluster(first + ' --no-keys', 'leave --no-keys out', status=2)
+    cluster('start h1 --switch dvs0', 'belongs to "enable"', status=2)
+    cluster(first + ' h9', 'h9: ', status=1)
+    assert not file_of('h1', 'authority').exists()
+
+    odd = '$(false);\'x'
+    set_id('h3', json.dumps(odd))
+    (SANDBOX / 'h3/openvswitch/system-id.conf').unlink(missing_ok=True)
+    stop('h2', 'ovs-pvrdmad')
+    cluster(first, 'h2: ', 'repeat the command', 'h3: It is a member',
+            status=1)
+    ctl('h1', second, '2 alive')
+    assert not setting('h2', 'pvrdma-remote')
+    assert odd in ctl('h1', 'host-list')
+
+    certificates = [file_of(h, 'cert.pem').read_text() for h in hosts[:3]]
+    restart('h2', 'ovs-pvrdmad', end=lambda *_: None)
+    cluster(first)
+    assert ctl('h2', second, '3 alive').count('answers') == 3
+    export = ctl('h1', 'export')
+    cluster(first)
+    assert ctl('h1', 'export') == export
+    cluster('enable h1 h4 --switch dvs0')
+    assert ctl('h4', second, '4 alive').count('answers') == 3
+    assert all(vsctl('list-br', host=host) == 'dvs0' for host in hosts)
+    assert certificates == [file_of(h, 'cert.pem').read_text()
+                            for h in hosts[:3]]
+    cluster('enable h4 --switch dvs1', 'name one of its servers', status=1)
+
+    ctl('h1', '--wait=hosts port-add dvs0 p1 host=h1 -- port-add dvs0 p4 '
+        'host=h4')
+    a, b = (Peer(f'p{n}', ['on', f'h{n}', 'pvrdma-run', f'--port=p{n}', '--'])
+            for n in (1, 4))
+    qa, qb = connect(a, b)
+    talk(a, qa, b, qb, n=10)
+    a.kill()
+    b.kill()
+    for host in hosts[:3]:
+        cluster('stop', host=host)
+
+
+def test_page():
+    prepare('h1', 'h2', 'h3')
     cluster('enable 10.1.0.1', 'pvrdma-cluster keys', '--no-keys', status=2)
     cluster('enable 10.1.0.1 --no-keys --new', '"start"', status=2)
     cluster('keys --port 7', 'leave --port out', status=2)
@@ -50,7 +106,7 @@ def test_page():
     assert not file_of('h1', 'authority').exists()
     assert not (SANDBOX / 'h1/pvrdma-cluster.db').exists()
 
-    block = howto_blocks('cluster.rst')[0][1]
+    block = howto_blocks('cluster.rst')[1][1]
     assert block.startswith('h1# pvrdma-cluster keys ')
     assert block == next(block for _, block in howto_blocks('libvirt.rst')
                          if 'pvrdma-cluster' in block)

@@ -4,6 +4,7 @@
 
     commands.py   vm-attach and vm-detach, which pvrdma-ctl hands over
       port.py       the port, through pvrdma-ctl
+      remote.py     vm-attach --host
       virsh.py      the domain and its QEMU
       placement.py  the device's place on the PCI bus
       ram.py        what shared RAM costs
@@ -17,6 +18,7 @@
 This module has what all others use: errors, messages and commands."""
 import os
 import re
+import shlex
 import subprocess
 import sys
 from pathlib import Path
@@ -28,6 +30,7 @@ Word = Union[str, Path]
 Result = subprocess.CompletedProcess[str]
 
 SOCKET_DIR = Path('/run/pvrdma-vm')     # Of the unit pvrdma-vm@.
+SSH_FAILURE = 255
 
 # A port's name that is also an instance of a unit, without escapes.
 PORT_NAME = re.compile(r'[A-Za-z0-9_][A-Za-z0-9_.:-]{0,62}')
@@ -55,6 +58,18 @@ def run(*command: Word, text_in: str = '',
                           encoding='utf-8', errors='surrogateescape',
                           env={**os.environ, 'LC_ALL': 'C'}, check=False,
                           timeout=timeout_s)
+
+
+def run_on(host: str, *command: str, text_in: str = '') -> Result:
+    """As run(), but by ssh at the destination 'host' unless that is empty."""
+    if not host:
+        return run(*command, text_in=text_in)
+    result = run('ssh', '--', host, shlex.join(['env', 'LC_ALL=C', *command]),
+                 text_in=text_in)
+    if result.returncode == SSH_FAILURE:
+        raise Error(f'{reason(result)}\nThe command needs SSH to {host}, as '
+                    "the user of the domain's libvirt")
+    return result
 
 
 def reason(result: Result) -> str:

@@ -28,7 +28,7 @@ refuse_company(struct ctl_context *ctx)
 const struct ctl_command_syntax attach_commands[] = {
     { "bundle", 1, 1, "FILE", refuse_company, NULL, NULL, "", RO },
     { "vm-attach", 0, INT_MAX, "SWITCH DOMAIN [SETTING]...", refuse_company,
-      NULL, NULL, "--connect=,--port=,--slot=", RW },
+      NULL, NULL, "--connect=,--port=,--slot=,--host=", RW },
     { "vm-detach", 0, INT_MAX, "[SWITCH] DOMAIN", refuse_company, NULL, NULL,
       "--connect=,--port=,--if-exists", RW },
     { NULL, 0, 0, NULL, NULL, NULL, NULL, NULL, RO },

@@ -8,7 +8,6 @@ pvrdma-ctl, with each call of it."""
 import argparse
 import difflib
 import json
-import re
 import shlex
 import signal
 from pathlib import Path
@@ -16,8 +15,8 @@ from typing import NoReturn, Optional, cast
 from xml.dom.minidom import Element, Node
 
 from . import PORT_NAME, Error, complain, mark, printable, reason, run, undo
-from . import placement, ram, xmltree
-from .port import Denied, Port, find_setting
+from . import placement, ram, remote, xmltree
+from .port import Denied, Port, find_setting, name_for, this_host
 from .virsh import Domain, check_machine
 
 HOOK = Path('/etc/libvirt/hooks/qemu.d/ovs-pvrdma')
@@ -41,6 +40,7 @@ def parse(command: str, words: list[str]) -> argparse.Namespace:
     add('--json', action='store_true', help=argparse.SUPPRESS)
     if command == 'vm-attach':
         add('--slot', help='the PCI slot (a free one, from 0x10 on)')
+        add('--host', help="the domain's host, as ssh names it (this one)")
     else:
         add('--end-traffic', action='store_true',
             help='delete the port even while it is in use')
@@ -114,8 +114,7 @@ class Command:
         self.is_clone = bool(self.mark
                              and self.mark.domain != self.domain.uuid)
         switch = options.switch
-        name = options.port or re.sub(r'[^\w.:-]+', '-', self.domain.name,
-                                      flags=re.ASCII).lstrip('.:-')[:63]
+        name = name_for(self.domain.name, options.port)
         if self.mark and not self.is_clone:
             if (switch not in ('', self.mark.switch)
                     or options.port not in (None, self.mark.port)):
@@ -169,7 +168,7 @@ class Command:
         return after
 
     def attach_new_port(self) -> None:
-        settings = self.port.complete(self.options.settings)
+        settings = self.port.complete(self.options.settings, this_host())
         stored = self.port.rehearse(settings)
         trial = self.with_device(find_setting(settings, 'companion'),
                                  f'--mac={REHEARSAL_MAC}')
@@ -182,17 +181,10 @@ class Command:
             self.port.add(settings)
             self.domain.define(self.with_device(self.port.companion()))
         except BaseException:
-            self.take_port_back()
+            self.port.take_back()
             raise
         self.lines.append(f'Domain {self.domain.name} has the new '
                           f'{self.title}: {stored}')
-
-    def take_port_back(self) -> None:
-        try:
-            if self.port.owner() == self.domain.uuid:
-                self.port.delete()
-        except Error as error:
-            warn(f'{self.title} may be left; "vm-detach" deletes it: {error}')
 
     def attach_old_port(self) -> None:
         self.port.check_settings(self.options.settings)
@@ -291,17 +283,25 @@ class Command:
             self.lines.append(f'Deleted {self.title}.')
 
 
+def run_here(bindir: Path, name: str,
+             options: argparse.Namespace) -> tuple[bool, list[str]]:
+    command = Command(bindir, options)
+    if name == 'vm-attach':
+        command.attach()
+    else:
+        command.detach()
+    return command.changes, command.lines
+
+
 def main(bindir: Path, name: str, words: list[str]) -> int:
     # A signal must not leave a port without its domain.
     for number in signal.SIGTERM, signal.SIGHUP:
         signal.signal(number, signal.default_int_handler)
     try:
         options = parse(name, words)
-        command = Command(bindir, options)
-        if name == 'vm-attach':
-            command.attach()
-        else:
-            command.detach()
+        changes, lines = (remote.attach(bindir, options)
+                          if vars(options).get('host')
+                          else run_here(bindir, name, options))
     except (Error, OSError) as error:
         complain('pvrdma-ctl', f'{name}: {error}')
         return 1
@@ -309,8 +309,8 @@ def main(bindir: Path, name: str, words: list[str]) -> int:
         complain('pvrdma-ctl', f'{name}: interrupted')
         return 1
     if options.json:
-        print(json.dumps({'changed': command.changes, 'lines': command.lines}))
+        print(json.dumps({'changed': changes, 'lines': lines}))
     else:
-        for line in command.lines:
+        for line in lines:
             print(printable(line))
     return 0

@@ -11,7 +11,7 @@ import socket
 from pathlib import Path
 from typing import Any, Optional, Sequence
 
-from . import Error, Result, complain, reason, run
+from . import Error, Result, complain, reason, run, run_on
 
 OWNER_KEY = 'pvrdma-domain'
 ID_KEY = 'definition-id'
@@ -39,12 +39,12 @@ def codes(result: Result) -> list[str]:
     return list(json.loads(lines[-1]).get('codes', [])) if lines else []
 
 
-def ask_switch(*words: str) -> list[dict[str, Any]]:
-    """Reads this host's own Open vSwitch."""
-    result = run('ovs-vsctl', f'--timeout={TIMEOUT_S}', '--format=json',
-                 *words)
+def ask_switch(*words: str, host: str = '') -> list[dict[str, Any]]:
+    """Reads the Open vSwitch of this host, or that of run_on()'s 'host'."""
+    result = run_on(host, 'ovs-vsctl', f'--timeout={TIMEOUT_S}',
+                    '--format=json', *words)
     if result.returncode:
-        raise Error(f"this host's Open vSwitch does not answer: "
+        raise Error(f"{host or 'this host'}'s Open vSwitch does not answer: "
                     f'{reason(result)}\nStart it, and run this as root')
     return rows(result)
 
@@ -54,6 +54,12 @@ def this_host() -> str:
     ids = ask_switch('list', 'Open_vSwitch')[0]['external_ids']
     return str(ids.get('system-id') or ids.get('hostname')
                or socket.gethostname())
+
+
+def name_for(domain: str, wish: Optional[str]) -> str:
+    """Returns the port's name, which is the user's 'wish' if there is one."""
+    return wish or re.sub(r'[^\w.:-]+', '-', domain,
+                          flags=re.ASCII).lstrip('.:-')[:63]
 
 
 def find_setting(settings: Sequence[str], *keys: str) -> Optional[str]:
@@ -167,9 +173,8 @@ class Port:
             row['name'] == host and row['hostname'] in names
             for row in rows(self.ctl('list', 'Host')))
 
-    def complete(self, settings: Sequence[str]) -> list[str]:
-        """Returns 'settings' with the defaults of vm-attach."""
-        host = this_host()
+    def complete(self, settings: Sequence[str], host: str) -> list[str]:
+        """Returns 'settings' with the defaults for a domain of 'host'."""
         self.check_switch(host)
         result = list(settings)
         hosts = find_setting(settings, *HOST_KEYS)
@@ -223,6 +228,16 @@ class Port:
         self.attempt('sync')            # Agents then have reported all use.
         return 'port-in-use' in codes(self.ctl(
             '--dry-run', '--end-traffic', 'port-del', self.switch, self.name))
+
+    def take_back(self) -> None:
+        """Deletes the port if add() has made it."""
+        try:
+            if self.owner() == self.domain:
+                self.delete()
+        except Error as error:
+            complain('pvrdma-ctl', f'warning: port {self.name} of switch '
+                     f'{self.switch} may be left; "vm-detach" deletes it: '
+                     f'{error}')
 
     def delete(self) -> None:
         result = self.attempt('--wait=hosts', '--end-traffic', '--if-exists',

@@ -9,7 +9,7 @@ from typing import Optional
 from urllib.parse import urlsplit
 from xml.dom.minidom import Element
 
-from . import SOCKET_DIR, Error, Result, reason, run, xmltree
+from . import SOCKET_DIR, Error, Result, reason, run, run_on, xmltree
 
 QEMU_TIMEOUT_S = 60
 
@@ -19,8 +19,10 @@ QEMU_TYPES = {'-device': ('vfio-user-pci', 'vmxnet3', 'vhost-user-fs-pci'),
 
 
 class Domain:
-    def __init__(self, uri: Optional[str], name: str) -> None:
-        """'name' may also be the domain's id or UUID."""
+    def __init__(self, uri: Optional[str], name: str,
+                 host: str = '') -> None:
+        """'name' may also be the domain's id or UUID; 'host' is run_on()'s."""
+        self.host = host
         self.options = [f'--connect={uri}'] if uri else []
         result = self.virsh('uri')
         if result.returncode:
@@ -29,7 +31,8 @@ class Domain:
         self.uri = result.stdout.strip()
         if urlsplit(self.uri).hostname:
             raise Error(f'{self.uri} is on another host, whose QEMU and ports '
-                        'cannot be checked from here; run this command there')
+                        'cannot be checked from here; run this command '
+                        'there, or give --host')
 
         result = self.virsh('dominfo', f'--domain={name}')
         if result.returncode:
@@ -47,7 +50,8 @@ class Domain:
 
     def virsh(self, *words: str, text_in: str = '') -> Result:
         try:
-            return run('virsh', *self.options, *words, text_in=text_in)
+            return run_on(self.host, 'virsh', *self.options, *words,
+                          text_in=text_in)
         except OSError as error:
             raise Error(f'virsh: {error.strerror}; install it (Debian: '
                         'libvirt-clients)') from None

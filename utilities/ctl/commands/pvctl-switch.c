@@ -552,8 +552,28 @@ parse_native(struct ctl_context *ctx, int64_t *vlanp,
     return !ctx->error;
 }
 
+/* Calls 'func' for each address in the list of the second argument. */
 static void
-cmd_native_add(struct ctl_context *ctx)
+for_each_native(struct ctl_context *ctx,
+                void (*func)(struct ctl_context *, const char *address))
+{
+    const char *address = NULL;
+    struct sset addresses;
+
+    sset_from_delimited_string(&addresses, ctx->argv[2], VALUE_SEPARATORS);
+    if (sset_is_empty(&addresses)) {
+        func(ctx, ctx->argv[2]);
+    }
+    SSET_FOR_EACH (address, &addresses) {
+        if (!ctx->error) {
+            func(ctx, address);
+        }
+    }
+    sset_destroy(&addresses);
+}
+
+static void
+add_native(struct ctl_context *ctx, const char *address)
 {
     const char *switch_ = ctx->argv[1], *description, *protocol, *wire_vlan;
     const struct pvrec_native_endpoint *native;
@@ -562,7 +582,7 @@ cmd_native_add(struct ctl_context *ctx)
 
     if (!pvctl_check_switch(ctx, switch_)
         || !parse_native(ctx, &vlan, &description, &protocol, &wire_vlan)
-        || !(gid = clean_parse_gid(ctx, ctx->argv[2]))) {
+        || !(gid = clean_parse_gid(ctx, address))) {
         return;
     }
     native = native_find(ctx, switch_, vlan, gid);
@@ -591,14 +611,20 @@ cmd_native_add(struct ctl_context *ctx)
 }
 
 static void
-cmd_native_del(struct ctl_context *ctx)
+cmd_native_add(struct ctl_context *ctx)
+{
+    for_each_native(ctx, add_native);
+}
+
+static void
+delete_native(struct ctl_context *ctx, const char *address)
 {
     const struct pvrec_native_endpoint *native;
     int64_t vlan = 0;
     char *gid;
 
     if ((ctx->argc > 3 && !pvctl_parse_vlan(ctx, ctx->argv[3], &vlan))
-        || !(gid = clean_parse_gid(ctx, ctx->argv[2]))) {
+        || !(gid = clean_parse_gid(ctx, address))) {
         return;
     }
     native = native_find(ctx, ctx->argv[1], vlan, gid);
@@ -610,6 +636,12 @@ cmd_native_del(struct ctl_context *ctx)
                   ctx->argv[1], gid, vlan);
     }
     free(gid);
+}
+
+static void
+cmd_native_del(struct ctl_context *ctx)
+{
+    for_each_native(ctx, delete_native);
 }
 
 static void

@@ -1,0 +1,155 @@
+# SPDX-License-Identifier: Apache-2.0
+# Copyright (c) 2026 The ovs-pvrdma authors.
+"""Makes a cluster of hosts, or adds hosts to one, from one machine.
+
+Each step is a command of the manual, given on a host by SSH.  A host that has
+done a step is left alone, so a second run goes on where the first has failed.
+
+What a host says is untrusted.  It reaches another only as a quoted word."""
+import ipaddress
+import re
+import shlex
+from typing import NamedTuple
+
+from . import Error, keys
+
+N_SERVERS = 3
+DESCRIBE = """for key in system-id pvrdma-remote pvrdma-encap-ip; do
+    value=$(ovs-vsctl --timeout=30 --if-exists get Open_vSwitch . \\
+            external_ids:$key)
+    echo "$key $value"
+done
+echo "connection $SSH_CONNECTION"
+[ ! -s cert.pem ] || echo "certificate yes"
+[ ! -S "${OVS_RUNDIR:-/run/openvswitch}/pvrdma-db.sock" ] || echo "server yes"
+"""
+METRICS = """if [ ! -d /var/lib/prometheus/node-exporter ]; then
+    echo 'install prometheus-node-exporter'
+else
+    systemctl enable --quiet --now pvrdma-metrics.timer 2>&1 || :
+fi
+"""
+
+
+class Host(NamedTuple):
+    destination: str            # For ssh; empty for this machine.
+    system_id: str
+    remote: str                 # Its cluster's servers, or ''.
+    address: str                # '' if it is not known.
+    caller: str                 # This machine's address, as it has seen it.
+    has_keys: bool
+    is_server: bool
+
+
+def say(host: Host, text: str) -> None:
+    for line in text.splitlines():
+        print(f'{keys.label(host.destination)}:',
+              re.sub(r'[\x00-\x1f\x7f-\x9f]', '?', line), flush=True)
+
+
+def run(host: Host, *words: str, or_else: str = 'exit') -> str:
+    """The script is the shell's input, and no command may read it."""
+    return keys.run_on(host.destination, f'umask 022; cd /\n'
+                       f'{shlex.join(words)} </dev/null || {or_else}\n',
+                       remedy='the other hosts are whole, so remove the '
+                       'cause and repeat the command')
+
+
+def describe(destination: str) -> Host:
+    text = keys.run_on(destination, DESCRIBE)
+    caller, _, own, *_ = [*keys.find_field('connection', text).split(),
+                          '', '', '']
+    return Host(destination, keys.find_field('system-id', text),
+                keys.find_field('pvrdma-remote', text),
+                keys.find_field('pvrdma-encap-ip', text)
+                or (own if destination else ''),
+                caller if destination else '',
+                bool(keys.find_field('certificate', text)),
+                bool(keys.find_field('server', text)))
+
+
+def find_address(host: Host, hosts: list[Host]) -> str:
+    text = host.address
+    if not host.destination:
+        text = text or next((one.caller for one in hosts if one.caller), '')
+    try:
+        address = ipaddress.ip_address(text)
+        if not address.is_loopback:
+            return str(address)
+    except ValueError:
+        pass
+    raise Error(f'{keys.label(host.destination)}: SSH does not show its '
+                'address on the network; set external_ids:pvrdma-encap-ip of '
+                'its Open vSwitch')
+
+
+def find_cluster(hosts: list[Host]) -> str:
+    """Returns the servers that some of 'hosts' have joined, or ''."""
+    joined = [host for host in hosts if host.remote]
+    for host in joined:
+        if not (set(host.remote.split(','))
+                & set(joined[0].remote.split(','))):
+            raise Error(f'{keys.label(host.destination)} and '
+                        f'{keys.label(joined[0].destination)} are in two '
+                        'clusters; run "pvrdma-ctl host-leave" on one')
+        if not re.match('(ssl|tcp):', host.remote):
+            raise Error(f'{keys.label(host.destination)} has the database '
+                        f'{host.remote!r}, which other hosts cannot join')
+    if joined and not any(host.is_server for host in joined):
+        raise Error(f'{keys.label(joined[0].destination)} is in the cluster '
+                    f'at {joined[0].remote!r}; name one of its servers too')
+    return joined[0].remote if joined else ''
+
+
+def found(servers: list[Host], hosts: list[Host]) -> str:
+    """Returns the new cluster's servers, as "host-join" takes them."""
+    addresses = [find_address(host, hosts) for host in servers]
+    for host in servers:
+        say(host, run(host, 'pvrdma-cluster', 'enable', *addresses))
+    return ','.join(f'ssl:[{one}]' if ':' in one else f'ssl:{one}'
+                    for one in addresses)
+
+
+def join(host: Host, remote: str) -> None:
+    """Status 2 is the doctor's, and the host has joined."""
+    text = run(host, 'pvrdma-ctl', 'host-join', remote,
+               or_else='test $? = 2')
+    say(host, '\n'.join(re.findall('(?m)^(?:FAIL|Host ).*', text)))
+
+
+def enable(destinations: list[str], switch: str) -> None:
+    """A new cluster's servers are the first three hosts, or else the first."""
+    hosts = [describe(destination) for destination
+             in dict.fromkeys(map(keys.localize, destinations))]
+    for host in hosts:
+        if not re.fullmatch(r'[^-\s]\S*', host.system_id):
+            raise Error(f'{keys.label(host.destination)} has the system-id '
+                        f'{host.system_id!r}; set external_ids:system-id to '
+                        'a word')
+    remote = find_cluster(hosts)
+    if keyless := [host.destination for host in hosts
+                   if not host.has_keys and not host.remote]:
+        keys.make(keyless)
+    if remote:
+        server = next(host for host in hosts if host.is_server and host.remote)
+    else:
+        server = hosts[0]
+        remote = found(hosts[:N_SERVERS if len(hosts) >= N_SERVERS else 1],
+                       hosts)
+
+    failures = []
+    for host in hosts:
+        try:
+            if not host.remote:
+                join(host, remote)
+            run(server, 'pvrdma-ctl', '--timeout=60', '--', '--may-exist',
+                'switch-add', switch, '--', '--may-exist', 'switch-add-host',
+                switch, host.system_id)
+            say(host, f'It is a member of {switch}.')
+            if problem := keys.run_on(host.destination, METRICS).strip():
+                say(host, f'warning: it writes no metrics yet: {problem}')
+        except Error as error:
+            failures.append(str(error))
+    if failures:
+        raise Error('\n'.join(failures))
+    run(server, 'pvrdma-ctl', '--timeout=60', 'sync')
