@@ -111,7 +111,7 @@ void doctor_fetch_expiry(struct doctor *, const char *target,
 void doctor_check_server_keys(struct doctor *);
 struct json *doctor_check_database(struct doctor *);
 void doctor_check_cluster(struct doctor *);
-void doctor_check_peer(struct doctor *, const char *host);
+void doctor_check_peer(struct doctor *, const char *name);
 void doctor_check_definitions(struct doctor *, const char *server);
 void doctor_check_upgrade(struct doctor *, const struct ovsdb_idl *);
 void doctor_check_device_socket(struct doctor *, const char *port);
