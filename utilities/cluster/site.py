@@ -9,7 +9,7 @@ What a host says is untrusted.  It reaches another only as a quoted word."""
 import ipaddress
 import re
 import shlex
-from typing import NamedTuple
+from typing import NamedTuple, Optional
 
 from . import Error, keys
 
@@ -83,22 +83,19 @@ def find_address(host: Host, hosts: list[Host]) -> str:
                 'its Open vSwitch')
 
 
-def find_cluster(hosts: list[Host]) -> str:
-    """Returns the servers that some of 'hosts' have joined, or ''."""
+def find_server(hosts: list[Host]) -> Optional[Host]:
+    """Returns the first server of the cluster that some of 'hosts' are in."""
     joined = [host for host in hosts if host.remote]
+    server = next((host for host in joined if host.is_server), None)
     for host in joined:
-        if not (set(host.remote.split(','))
-                & set(joined[0].remote.split(','))):
-            raise Error(f'{keys.label(host.destination)} and '
-                        f'{keys.label(joined[0].destination)} are in two '
-                        'clusters; run "pvrdma-ctl host-leave" on one')
-        if not re.match('(ssl|tcp):', host.remote):
-            raise Error(f'{keys.label(host.destination)} has the database '
-                        f'{host.remote!r}, which other hosts cannot join')
-    if joined and not any(host.is_server for host in joined):
-        raise Error(f'{keys.label(joined[0].destination)} is in the cluster '
-                    f'at {joined[0].remote!r}; name one of its servers too')
-    return joined[0].remote if joined else ''
+        name = keys.label(host.destination)
+        if not server or not re.match('(ssl|tcp):', host.remote):
+            raise Error(f'{name} is in the cluster at {host.remote!r}; name '
+                        'one of its servers too')
+        if not set(host.remote.split(',')) & set(server.remote.split(',')):
+            raise Error(f'{name} and {keys.label(server.destination)} are in '
+                        'two clusters; run "pvrdma-ctl host-leave" on one')
+    return server
 
 
 def found(servers: list[Host], hosts: list[Host]) -> str:
@@ -126,12 +123,12 @@ def enable(destinations: list[str], switch: str) -> None:
             raise Error(f'{keys.label(host.destination)} has the system-id '
                         f'{host.system_id!r}; set external_ids:system-id to '
                         'a word')
-    remote = find_cluster(hosts)
+    server = find_server(hosts)
     if keyless := [host.destination for host in hosts
                    if not host.has_keys and not host.remote]:
         keys.make(keyless)
-    if remote:
-        server = next(host for host in hosts if host.is_server and host.remote)
+    if server:
+        remote = server.remote
     else:
         server = hosts[0]
         remote = found(hosts[:N_SERVERS if len(hosts) >= N_SERVERS else 1],
