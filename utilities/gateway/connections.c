@@ -508,6 +508,19 @@ connections_run(void)
     return timeout_ms;
 }
 
+/* Is connections_time_commands() due each second?  If not, the first
+ * descriptor will tell. */
+bool
+connections_are_timed(void)
+{
+    FOR_EACH_CONNECTION (c) {
+        if (c->request.queue && c->link.is_timed) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Returns true if the status has changed.  An admin queue is left out, since
  * an array holds its requests for events. */
 bool

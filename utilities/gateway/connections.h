@@ -24,6 +24,7 @@
 void connections_init(int fds[CONNECTIONS_N_FDS]);
 void connections_configure(const struct gateway_config *);
 int connections_run(void);
+bool connections_are_timed(void);
 bool connections_time_commands(void);
 const struct gateway_status *connections_get_status(void);
 

@@ -155,6 +155,10 @@ announce(struct link *link, const struct queue_facts *old, bool had_write)
         link->is_watched = true;
         eventfd_write(link->watch_fd, 1);
     }
+    if (!link->is_timed) {
+        link->is_timed = true;
+        eventfd_write(link->wake_fd, 1);
+    }
     if (now.is_live != old->is_live || now.ana != old->ana
         || now.subsystem != old->subsystem
         || now.awaits_host != old->awaits_host
@@ -469,13 +473,18 @@ link_get_oldest_ns(struct link *link)
     return ns;
 }
 
-/* Leaves '*work' alone unless 'link' is open. */
+/* Brings '*work' up to date, if 'link' is open.  A link that has rested since
+ * then is no longer timed, so that an idle gateway does not wake. */
 void
 link_get_work(struct link *link, struct gateway_work *work)
 {
     pthread_mutex_lock(&link->mutex);
     if (link->queue) {
+        const struct gateway_work old = *work;
+
         *work = queue_get_work(link->queue);
+        link->is_timed = memcmp(work, &old, sizeof old) != 0
+                         || queue_get_oldest_ns(link->queue, clock_now_ns());
     }
     pthread_mutex_unlock(&link->mutex);
 }

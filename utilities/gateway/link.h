@@ -49,6 +49,7 @@ struct link {
     /* Written under 'mutex'.  Without it they are hints, which an eventfd
      * follows. */
     atomic_bool is_watched;     /* link_watch() is due. */
+    atomic_bool is_timed;       /* link_get_work() is due. */
     atomic_bool has_news;       /* For link_take_facts(). */
 
     /* The main thread's, and immutable while the link is open. */

@@ -75,15 +75,14 @@ read_agent(void)
 
 /* Waits as poll() does, or until the status has changed with the time. */
 static void
-await_news(int timeout_ms, bool has_links)
+await_news(int timeout_ms)
 {
-    if (!has_links || (timeout_ms >= 0 && timeout_ms <= TIMING_MS)) {
-        poll(fds, N_FDS, timeout_ms);
-        connections_time_commands();
-        return;
-    }
     for (bool has_news = false; !has_news;) {
-        has_news = poll(fds, N_FDS, TIMING_MS) || timeout_ms >= 0;
+        bool ticks = connections_are_timed()
+                     && (timeout_ms < 0 || timeout_ms > TIMING_MS);
+
+        has_news = poll(fds, N_FDS, ticks ? TIMING_MS : timeout_ms)
+                   || timeout_ms >= 0;
         has_news = connections_time_commands() || has_news;
     }
 }
@@ -108,7 +107,7 @@ serve(void)
         } else if (!status->n_links) {
             return;
         }
-        await_news(timeout_ms, status->n_links);
+        await_news(timeout_ms);
     }
 }
 

@@ -199,7 +199,7 @@ note_crash(struct session *s)
     s->vm->has_crashed = true;
     s->port->n_crashes++;
     s->port->health.crashed_at = time_wall_msec();
-    VLOG_WARN_RL(&rl, "%s: %s", s->port->name, VM_SESSION_CRASHED);
+    VLOG_INFO_RL(&rl, "%s: %s", s->port->name, VM_SESSION_CRASHED);
     history_add("%s: %s", s->port->name, VM_SESSION_CRASHED);
 }
 
