@@ -4,11 +4,11 @@
 #ifndef AGENT_REPORT_USAGE_H
 #define AGENT_REPORT_USAGE_H 1
 
-/* Who uses a channel and an uplink.
- * =================================
+/* The traffic, queues and memory on channels and uplinks.
+ * =======================================================
  *
- * Each QP counts its own payload.  A direct copy is known only to the QP that
- * makes it, so in a direct group the end that has counted more of a way speaks
+ * Each QP counts its own payload.  Only the QP that makes a direct copy knows
+ * of it, so in a direct group the end that has counted more of a way speaks
  * for both.  What a gateway takes from its VM leaves by its uplink.
  *
  * Place: port/counters-page.c reports what it reads; the reports ask.
