@@ -38,7 +38,8 @@ _pvrdma_ctl_argument() {
         _pvrdma_ctl_say host portgroup vlan path peers ip mac companion ids \
             hw-version protocol trust direct-group hca socket-owner dhcp \
             calls-per-second native-listen doorbells fail-fast host-nqn \
-            max-{pause,rate,sessions,qp,cq,mr,pinned,shm,channels} ;;
+            dhcp-routes max-{pause,rate,sessions,qp,cq,mr,pinned,shm,channels}
+        ;;
     SETTING)
         _pvrdma_ctl_names Host name | sed 's/^/host=/'
         _pvrdma_ctl_names Port_Group name | sed 's/^/portgroup=/'

@@ -662,6 +662,11 @@ handle_packet(struct attach *attach, const struct port_msg_hdr *hdr,
             attach->ops->vm_dhcp(attach->aux, (const void *) hdr);
         }
         break;
+    case PORT_MSG_VM_ROUTES:
+        if (attach->is_vm) {
+            attach->ops->vm_routes(attach->aux, (const void *) hdr);
+        }
+        break;
     case PORT_MSG_CHANGED: {
         struct port_msg_attrs attrs = { .hdr = { 0 } };
 

@@ -91,6 +91,7 @@ struct attach_ops {
     /* Called only with 'is_vm'. */
     void (*vm_settings)(void *aux, const struct port_msg_vm_settings *);
     void (*vm_dhcp)(void *aux, const struct port_msg_vm_dhcp *);
+    void (*vm_routes)(void *aux, const struct port_msg_vm_routes *);
     void (*vm_leave)(void *aux, const struct port_msg_vm_leave *);
 
     /* Called only with 'can_roce'. */

@@ -386,6 +386,16 @@ handle_vm_dhcp(void *device_, const struct port_msg_vm_dhcp *msg)
 }
 
 static void
+handle_vm_routes(void *device_, const struct port_msg_vm_routes *msg)
+{
+    struct device *device = device_;
+
+    if (device->ops->routes) {
+        device->ops->routes(device->aux, msg);
+    }
+}
+
+static void
 handle_no_room(void *device)
 {
     refusal_report_resource(device, "open a channel to a peer", EMFILE);
@@ -431,6 +441,7 @@ const struct attach_ops session_attach_ops = {
     .neighbour = handle_neighbour,
     .vm_settings = handle_vm_settings,
     .vm_dhcp = handle_vm_dhcp,
+    .vm_routes = handle_vm_routes,
     .vm_leave = handover_handle_answer,
     .roce_link = roce_session_handle_link,
     .direct = direct_handle,

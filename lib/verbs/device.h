@@ -39,6 +39,7 @@ struct device;
 struct port_msg_cm;
 struct port_msg_roce_link;
 struct port_msg_vm_dhcp;
+struct port_msg_vm_routes;
 struct qp;
 struct cq;
 struct tap_ops;
@@ -104,8 +105,9 @@ struct device_ops {
      * NULL. */
     void (*port_changed)(void *aux);
 
-    /* Takes VM_DHCP, with the mutex held; may be NULL. */
+    /* Take VM_DHCP and VM_ROUTES, with the mutex held; may be NULL. */
     void (*dhcp)(void *aux, const struct port_msg_vm_dhcp *);
+    void (*routes)(void *aux, const struct port_msg_vm_routes *);
 
     /* Takes the agent's answers to handover_ask(), with the mutex held. */
     void (*left)(void *aux, unsigned int step, int error);

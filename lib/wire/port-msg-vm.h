@@ -112,6 +112,15 @@ struct port_msg_vm_dhcp {
     uint16_t mtu;               /* Of the switch's roce uplink; 0: none. */
 };
 
+/* VM_ROUTES.  Precedes the first VM_DHCP, and comes again at each change, from
+ * PORT_MSG_VERSION_IDS on. */
+#define PORT_VM_MAX_ROUTES 28
+struct port_msg_vm_routes {
+    struct port_msg_hdr hdr;
+    uint32_t arrays[PORT_VM_MAX_ROUTES];        /* IPv4, in network order; the
+                                                 * unused ones are 0. */
+};
+
 /* The questions of VM_LEAVE. */
 enum port_vm_step {
     /* The device is to go on in another session.  The agent ends the session's
@@ -178,6 +187,7 @@ struct port_msg_vm_detail {
 
 _Static_assert(sizeof(struct port_msg_vm_detail) == 528, "wire format");
 _Static_assert(sizeof(struct port_msg_vm_dhcp) == 24, "wire format");
+_Static_assert(sizeof(struct port_msg_vm_routes) == 128, "wire format");
 _Static_assert(sizeof(struct port_msg_vm_leave) == 32, "wire format");
 _Static_assert(sizeof(struct port_msg_vm_port) == 32, "wire format");
 _Static_assert(sizeof(struct port_msg_vm_settings) == 24, "wire format");

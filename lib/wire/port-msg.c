@@ -106,6 +106,8 @@ static const struct port_msg_rule rules[] = {
       NONE, { sizeof(struct port_msg_vm_detail), 0, false } },
     { PORT_MSG_VM_DHCP, "vm-dhcp",
       NONE, { sizeof(struct port_msg_vm_dhcp), 0, false } },
+    { PORT_MSG_VM_ROUTES, "vm-routes",
+      NONE, { sizeof(struct port_msg_vm_routes), 0, false } },
     { PORT_MSG_VM_PORT, "vm-port",
       NONE, { sizeof(struct port_msg_vm_port), 0, false } },
     { PORT_MSG_VM_SETTINGS, "vm-settings",

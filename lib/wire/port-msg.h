@@ -50,7 +50,8 @@
 
 #define PORT_MSG_MAGIC 0x50565244u      /* "PVRD" */
 #define PORT_MSG_VERSION_OLDEST 3       /* An earlier one is refused. */
-#define PORT_MSG_VERSION_IDS 4          /* Adds VM_PORT and PORT_VM_WAITS. */
+#define PORT_MSG_VERSION_IDS 4          /* Adds VM_PORT, VM_ROUTES and
+                                         * PORT_VM_WAITS. */
 
 #define PORT_MSG_MAX_FDS 4
 #define PORT_MSG_MAX_GIDS 32
@@ -114,6 +115,7 @@ enum port_msg_type {
     PORT_MSG_VM_SETTINGS = 31,  /* Options of the port for a VM's device. */
     PORT_MSG_VM_DETAIL = 50,    /* What the next VM_LEAVE is about. */
     PORT_MSG_VM_DHCP = 51,      /* What a VM's device tells its guest. */
+    PORT_MSG_VM_ROUTES = 59,    /* The routes that it adds to that. */
     PORT_MSG_VM_PORT = 55,      /* Which port of that name it is. */
     PORT_MSG_CHANNEL = 32,      /* A channel to another endpoint. */
     PORT_MSG_BOUND = 33,        /* A QP's path is this channel. */

@@ -187,6 +187,12 @@ handle_vm_dhcp(void *aux, const struct port_msg_vm_dhcp *msg)
 }
 
 static void
+handle_vm_routes(void *aux, const struct port_msg_vm_routes *msg)
+{
+    see(msg, sizeof *msg);
+}
+
+static void
 handle_vm_leave(void *aux, const struct port_msg_vm_leave *msg)
 {
     see(msg, sizeof *msg);
@@ -230,7 +236,8 @@ static const struct attach_ops ops = {
     .no_room = handle_word, .direct = handle_direct,
     .vm_settings = handle_vm_settings, .vm_leave = handle_vm_leave,
     .roce_link = handle_roce_link, .rate = handle_rate,
-    .vm_dhcp = handle_vm_dhcp, .transport = handle_transport,
+    .vm_dhcp = handle_vm_dhcp, .vm_routes = handle_vm_routes,
+    .transport = handle_transport,
     .host_lost = handle_host_lost,
 };
 

@@ -3,7 +3,7 @@
  */
 
 /* The DHCP server: any frame of a guest.  An answer gives no address but the
- * lease's, and has no option that could bring a route or a name server.  The
+ * lease's, and has no option that could bring a router or a name server.  The
  * first byte of an input chooses the prefix length. */
 
 #include "fuzz/fuzz.h"
@@ -16,14 +16,14 @@
 static void
 check_answer(const uint8_t *answer)
 {
-    static const uint8_t allowed[] = { 1, 26, 51, 53, 54, 58, 59 };
+    static const uint8_t allowed[] = { 1, 26, 51, 53, 54, 58, 59, 121 };
 
     FUZZ_CHECK(!memcmp(&answer[AT_YIADDR], "\12\0\0\1", 4)
                || !memcmp(&answer[AT_YIADDR], "\0\0\0\0", 4));
     for (size_t at = AT_OPTIONS; answer[at] != 255;) {
         FUZZ_CHECK(memchr(allowed, answer[at], sizeof allowed));
         at += 2 + answer[at + 1];
-        FUZZ_CHECK(at < DHCP_ANSWER_SIZE - 1);
+        FUZZ_CHECK(at < DHCP_MAX_ANSWER - 1);
     }
 }
 
@@ -31,11 +31,14 @@ int
 LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct fuzz_input in = { data, size };
-    const struct dhcp_lease lease = { 0x0a000001, 1 + fuzz_u8(&in) % 31,
-                                      4200 };
-    uint8_t answer[DHCP_ANSWER_SIZE];
+    struct dhcp_lease lease = { .address = 0x0a000001, .mtu = 4200,
+                                .prefix = 1 + fuzz_u8(&in) % 31 };
+    uint8_t answer[DHCP_MAX_ANSWER];
     struct dhcp_request request;
 
+    for (size_t i = 0; i < DHCP_MAX_ROUTES; i++) {
+        lease.routes[i] = lease.address ^ 2U << i;
+    }
     FUZZ_CHECK(dhcp_answer_arp(in.p, in.left, &lease, answer)
                <= sizeof answer);
     if (dhcp_decode(in.p, in.left, &request)) {

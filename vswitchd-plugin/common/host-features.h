@@ -17,6 +17,7 @@
 
 /* The last release lacks these. */
 #define HOST_FEATURE_IDS "port-ids"
+#define HOST_FEATURE_ROUTES "dhcp-routes"
 #define HOST_FEATURE_RULES "network-rules"
 
 /* Release 0.8.0 tests for these. */

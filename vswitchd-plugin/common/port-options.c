@@ -286,6 +286,13 @@ parse_dhcp(const struct port_option *option OVS_UNUSED, const char *value,
 }
 
 static char *
+parse_dhcp_routes(const struct port_option *option OVS_UNUSED,
+                  const char *value, struct port_options *o)
+{
+    return value_parse_bool(value, &o->dhcp_routes);
+}
+
+static char *
 parse_fail_fast(const struct port_option *option OVS_UNUSED, const char *value,
                 struct port_options *o)
 {
@@ -342,6 +349,8 @@ static const struct port_option port_option_table[] = {
     { .name = "max-pause", .parse = parse_max_pause },
     { .name = "max-rate", .parse = parse_max_rate },
     { .name = "dhcp", .parse = parse_dhcp },
+    { .name = "dhcp-routes", .parse = parse_dhcp_routes,
+      .feature = HOST_FEATURE_ROUTES },
     { .name = "fail-fast", .parse = parse_fail_fast },
     { .name = "host-nqn", .parse = parse_host_nqn,
       .feature = HOST_FEATURE_IDS },

@@ -70,6 +70,7 @@ struct port_options {
 
     /* For DHCP on a VM's RDMA-only vmxnet3. */
     bool dhcp;                  /* Does the device answer? */
+    bool dhcp_routes;           /* With routes to arrays? */
     ovs_be32 dhcp_address;      /* The first IPv4 address in 'ips', or 0. */
     int dhcp_prefix;            /* Its prefix length; -1: not given. */
 

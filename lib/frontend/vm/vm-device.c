@@ -134,6 +134,7 @@ static const struct device_ops core_ops = {
     .settings = handle_settings,
     .port_changed = handle_port_change,
     .dhcp = vm_dhcp_handle_lease,
+    .routes = vm_dhcp_handle_routes,
     .left = quiesce_handle_answer,
     .vm = true,
     .tap = &vm_roce_tap_ops,

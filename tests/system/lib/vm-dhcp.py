@@ -26,6 +26,9 @@ migration = importlib.import_module('vm-migration')
 
 MAC = '02:00:00:00:0d:01'
 VM_DHCP, HELLO_VM, HELLO_DHCP = 51, 4, 16384
+TESTS = Path(os.environ['PVRDMA_TESTDIR'])
+NIC_SCRIPT = next(filter(Path.exists,
+                         (TESTS / 'nic', TESTS / '../utilities/guest/nic')))
 OPTIONS_AT = 14 + 20 + 8 + 240
 TYPE_ACK, TYPE_NAK = bytes([53, 1, 5]), bytes([53, 1, 6])
 
@@ -262,6 +265,41 @@ def check_networkd(vm, guest):
         assert guest.was_answered(TYPE_NAK)
 
 
+def check_routes(vm, guest):
+    """By the guest package's script, and by systemd-networkd."""
+    def routes():
+        return re.findall(r'(?m)^(192\S+) dev eth0', guest.run('ip -4 route'))
+
+    def await_routes(*wanted):
+        wait_for(f'the routes {wanted}', lambda: routes() == list(wanted))
+
+    def ask_for(*wanted):
+        def asks():
+            guest.run('exec unshare -m sh -ec "mount -t tmpfs none /run; '
+                      'mkdir /run/ovs-pvrdma-guest; '
+                      ': >/run/ovs-pvrdma-guest/eth0; busybox udhcpc -fq '
+                      f'-i eth0 -T 1 -O staticroutes -s {NIC_SCRIPT}"')
+            return routes() == list(wanted)
+
+        wait_for(f'the routes {wanted}', asks)
+
+    near, far, denied = (f'192.0.2.{n}' for n in (50, 51, 52))
+    ctl(f'--wait=hosts uplink-add dvs0 h2 absent0 -- native-add dvs0 {near},'
+        f'{far},{denied},10.9.0.99,fd00::50 protocol=nvme -- native-add dvs0 '
+        '192.0.2.60 -- native-add dvs0 192.0.2.61 7 protocol=nvme')
+    ask_for()
+    ctl(f'--end-traffic port-set dvs0 {vm.port} dhcp-routes=true '
+        f'peers={near},{far},192.0.2.60/31,10.9.0.99')
+    ask_for(near, far)
+    ctl(f'--end-traffic native-del dvs0 {near}')
+    ask_for(far)
+    guest.run('ip -4 address flush dev eth0')
+    with guest.client('unshare', '-m', 'sh', '-ec', NETWORKD_SCRIPT):
+        await_routes(far)
+        ctl(f'native-add dvs0 {near} protocol=nvme')
+        await_routes(near, far)
+
+
 def check_other_mac(vm, guest):
     guest.run('ip link set eth0 address 02:00:00:00:0d:02')
     with guest.client('busybox', 'udhcpc', '-f', '-i', 'eth0', '-T', '1', '-t',
@@ -276,6 +314,7 @@ def test_clients():
         guest.plug(vm.socket)
         check_udhcpc(vm, guest)
         check_networkd(vm, guest)
+        check_routes(vm, guest)
         check_other_mac(vm, guest)
 
 

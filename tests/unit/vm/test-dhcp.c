@@ -20,8 +20,8 @@
 enum { IP = 14, DST = 30, UDP = 34, MSG = 42, FLAGS = 52, CIADDR = 54,
        YIADDR = 58, CHADDR = 70, COOKIE = 278, OPTIONS = 282 };
 
-static const struct dhcp_lease lease = { 0x0a010205, 23, 0 };   /* 10.1.2.5 */
-static uint8_t frame[1514], answer[DHCP_ANSWER_SIZE];
+static const struct dhcp_lease lease = { 0x0a010205, 23, 0, { 0 } };
+static uint8_t frame[1514], answer[DHCP_MAX_ANSWER];
 static size_t size;             /* Of 'frame'. */
 
 static void
@@ -49,7 +49,7 @@ ask(const struct dhcp_lease *offered)
     if (!dhcp_decode(frame, size, &request)) {
         return false;
     }
-    dhcp_encode_answer(&request, offered, answer);
+    CU_ASSERT_EQUAL(dhcp_encode_answer(&request, offered, answer), 342);
     for (int i = IP; i < UDP; i += 2) {
         sum += answer[i] * 256U + answer[i + 1];
     }
@@ -73,11 +73,33 @@ test_dhcp_offer(void)
                   1, 4, 255, 255, 254, 0, 255));
 
     frame[FLAGS] = 0x80;
-    CU_ASSERT(ask(&(struct dhcp_lease) { 0x0a010204, 31, 4200 }));
+    CU_ASSERT(ask(&(struct dhcp_lease) { 0x0a010204, 31, 4200, { 0 } }));
     CU_ASSERT(HAS(0, 255, 255, 255, 255, 255, 255) && HAS(FLAGS, 0x80, 0)
               && HAS(DST, 255, 255, 255, 255));
     CU_ASSERT(HAS(OPTIONS, 53, 1, 2, 54, 4, 10, 1, 2, 5, TIMES,
                   1, 4, 255, 255, 255, 254, 26, 2, 0x10, 0x68, 255));
+}
+
+/* An array in the subnet needs no route. */
+static void
+test_dhcp_routes(void)
+{
+    struct dhcp_lease full = { 0x0a010205, 23, 4200,
+                               { 0x0a010332, 0xc0000232 } };
+    struct dhcp_request request;
+
+    make(BYTES(53, 1, 1, 255));
+    CU_ASSERT(ask(&full));
+    CU_ASSERT(HAS(OPTIONS + 37, 121, 9, 32, 192, 0, 2, 50, 0, 0, 0, 0, 255));
+
+    for (size_t i = 0; i < DHCP_MAX_ROUTES; i++) {
+        full.routes[i] = 0xc0000201 + i;
+    }
+    CU_ASSERT_FATAL(dhcp_decode(frame, size, &request));
+    CU_ASSERT_EQUAL(dhcp_encode_answer(&request, &full, answer), 574);
+    CU_ASSERT(HAS(IP + 2, 2, 48) && HAS(UDP + 4, 2, 28));
+    CU_ASSERT(HAS(OPTIONS + 37, 121, 252));
+    CU_ASSERT(HAS(564, 32, 192, 0, 2, 28, 0, 0, 0, 0, 255));
 }
 
 static void
@@ -179,7 +201,8 @@ test_dhcp_arp(void)
     arp[sizeof arp - 1] = 4;
     CU_ASSERT(!dhcp_answer_arp(arp, sizeof arp, &lease, answer));
     CU_ASSERT(!dhcp_answer_arp(arp, sizeof arp,
-                               &(struct dhcp_lease) { 0x0a010205, 31, 0 },
+                               &(struct dhcp_lease) { .address = 0x0a010205,
+                                                      .prefix = 31 },
                                answer));
 }
 
@@ -188,6 +211,7 @@ main(void)
 {
     static CU_TestInfo tests[] = {
         { "offer", test_dhcp_offer },
+        { "routes", test_dhcp_routes },
         { "request", test_dhcp_request },
         { "renewal", test_dhcp_renewal },
         { "ip_options", test_dhcp_ip_options },

@@ -123,7 +123,7 @@ test_wire_leases(void)
         [12] = 8, 0, 0x45, 0, 1, 17, [23] = 17, [35] = 68, 0, 67, 0, 253,
         [42] = 1, 1, 6, [278] = 99, 130, 83, 99, 53, 1, 1,
     };
-    uint8_t answer[DHCP_ANSWER_SIZE];
+    uint8_t answer[DHCP_MAX_ANSWER];
 
     dev.dhcp = (struct vm_dhcp) { .told_mac = true,
                                   .lease = { .address = 1, .prefix = 24 } };

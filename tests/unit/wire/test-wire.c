@@ -85,6 +85,7 @@ static const struct rule {
     { PORT_MSG_VM_LEAVE, { 32, 32 }, { 0, 0 }, { false, false } },
     { PORT_MSG_VM_DETAIL, { 0, 528 }, { 0, 0 }, { false, false } },
     { PORT_MSG_VM_DHCP, { 0, 24 }, { 0, 0 }, { false, false } },
+    { PORT_MSG_VM_ROUTES, { 0, 128 }, { 0, 0 }, { false, false } },
     { PORT_MSG_VM_PORT, { 0, 32 }, { 0, 0 }, { false, false } },
     { PORT_MSG_VM_SETTINGS, { 0, 24 }, { 0, 0 }, { false, false } },
     { PORT_MSG_MEMBERS, { 0, sizeof(struct port_msg_members) },

@@ -31,6 +31,13 @@ remote_natives_clear(void)
     n_natives = 0;
 }
 
+static int
+compare_natives(const void *a, const void *b)
+{
+    return memcmp(((const struct path_native *) a)->gid,
+                  ((const struct path_native *) b)->gid, sizeof natives->gid);
+}
+
 /* Reads all anew from 'idl'. */
 void
 remote_natives_read(struct ovsdb_idl *idl)
@@ -59,6 +66,17 @@ remote_natives_read(struct ovsdb_idl *idl)
         native->description = xstrdup(row->description);
         memcpy(native->gid, gid, sizeof native->gid);
     }
+    if (n_natives) {
+        qsort(natives, n_natives, sizeof *natives, compare_natives);
+    }
+}
+
+/* Returns all '*n', in the order of their addresses. */
+const struct path_native *
+remote_natives_get(size_t *n)
+{
+    *n = n_natives;
+    return natives;
 }
 
 /* Adds all to 'view', which must be made anew after each reading. */

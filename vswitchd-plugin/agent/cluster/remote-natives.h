@@ -8,11 +8,15 @@
  *
  * Place: agent/cluster/remote-ports.c has them read anew with all else. */
 
+#include <stddef.h>
+
 struct ovsdb_idl;
+struct path_native;
 struct path_view;
 
 void remote_natives_read(struct ovsdb_idl *);
 void remote_natives_clear(void);
+const struct path_native *remote_natives_get(size_t *n);
 void remote_natives_add_to_view(struct path_view *);
 
 #endif /* agent/cluster/remote-natives.h */

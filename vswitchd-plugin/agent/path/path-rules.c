@@ -693,6 +693,27 @@ decide_gateway(struct path_query *q, struct path_decision *d)
                            "be a neighbour; see \"ip route\")");
 }
 
+static bool
+is_for_gateway(const struct path_port *port, const struct path_native *native)
+{
+    return native->is_nvme && !port->native_ids && !is_of_pod(port)
+           && !(port->roce_uplink && why_no_gateway(port));
+}
+
+/* May the VM of 'port' reach 'native' through a gateway, if the port and an
+ * uplink are up? */
+bool
+path_may_use_gateway(const struct path_port *port,
+                     const struct path_native *native)
+{
+    const struct peer_identity peer = { .gids = &native->gid, .n_gids = 1 };
+
+    return native->vlan == port->vlan && !strcmp(native->bridge, port->bridge)
+           && is_for_gateway(port, native) && !why_no_gateway(port)
+           && peer_list_admits(port->cluster_peers, &peer)
+           && peer_list_admits(port->allowed_peers, &peer);
+}
+
 /* A port in native mode falls back to roce unless the host has its address:
  * both would answer for that. */
 static bool
@@ -704,8 +725,7 @@ rule_native(struct path_query *q, struct path_decision *d)
     if (!q->native) {
         found(q, "%s is a port of the switch", q->dst->name);
         return false;
-    } else if (q->native->is_nvme && !src->native_ids && !is_of_pod(src)
-               && !(src->roce_uplink && why_no_gateway(src))) {
+    } else if (is_for_gateway(src, q->native)) {
         return decide_gateway(q, d);
     } else if (src->roce_uplink && !src->native_ids) {
         return decide_native_roce(q, d, NULL);

@@ -236,6 +236,8 @@ void path_decide_ports(const struct path_port *src,
                        struct path_decision *);
 bool path_check_native(const struct path_port *, struct path_decision *);
 bool path_admits_natives(const struct path_view *, const struct path_port *);
+bool path_may_use_gateway(const struct path_port *,
+                          const struct path_native *);
 bool path_is_far(const struct path_port *);
 bool path_is_at(const struct path_port *, const char *host, const char *port);
 void path_decision_keep(struct path_decision *);

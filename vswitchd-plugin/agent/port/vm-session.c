@@ -8,10 +8,13 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "agent/cluster/cluster.h"
+#include "agent/cluster/remote-natives.h"
 #include "agent/port/session.h"
 #include "agent/uplink/roce-uplinks.h"
 #include "agent/util/history.h"
 #include "openvswitch/vlog.h"
+#include "packets.h"
 #include "timeval.h"
 #include "util.h"
 
@@ -37,6 +40,36 @@ describe(struct port *port)
     }
 }
 
+/* Sends VM_ROUTES to 's', a VM's device, if it differs from the last one.  A
+ * guest that renews its lease while the arrays are unknown would lose its
+ * routes, so the device then keeps what an earlier agent has sent. */
+static void
+tell_routes(struct session *s)
+{
+    const struct port *port = s->port;
+    struct port_msg_vm_routes msg = { .arrays = { 0 } };
+    size_t n_natives = 0, n = 0;
+    const struct path_native *natives = remote_natives_get(&n_natives);
+
+    port_msg_init(&msg.hdr, PORT_MSG_VM_ROUTES, sizeof msg, 0);
+    for (size_t i = 0; port->options.dhcp_routes && i < n_natives
+                       && n < ARRAY_SIZE(msg.arrays); i++) {
+        struct in6_addr address;
+
+        memcpy(&address, natives[i].gid, sizeof address);
+        if (IN6_IS_ADDR_V4MAPPED(&address)
+            && path_may_use_gateway(&port->path, &natives[i])) {
+            msg.arrays[n++]
+                = (OVS_FORCE uint32_t) in6_addr_get_mapped_ipv4(&address);
+        }
+    }
+    if ((n || !cluster_is_awaited())
+        && memcmp(&msg, &s->vm->routes, sizeof msg) != 0) {
+        s->vm->routes = msg;
+        session_send(s, &msg, sizeof msg, NULL, 0);
+    }
+}
+
 /* Sends VM_DHCP to 's', a VM's device, if it differs from the last one.  The
  * MTU does not depend on the uplink's state, since a guest resets its vmxnet3
  * at each change. */
@@ -46,6 +79,9 @@ tell_dhcp(struct session *s)
     const struct port_options *options = &s->port->options;
     struct port_msg_vm_dhcp msg = { .address = 0 };
 
+    if (options->dhcp && s->vm->takes_port) {
+        tell_routes(s);
+    }
     port_msg_init(&msg.hdr, PORT_MSG_VM_DHCP, sizeof msg, 0);
     if (options->dhcp) {
         const struct roce_uplink *uplink = roce_uplinks_find(s->port->bridge);

@@ -30,7 +30,7 @@ struct session;
 
 struct vm_session {
     bool has_crashed;           /* Its predecessor has. */
-    bool takes_port;            /* It knows VM_PORT. */
+    bool takes_port;            /* It knows VM_PORT and VM_ROUTES. */
     bool leaves;                /* Its VM_LEAVE was accepted. */
     long long int held_at;      /* time_msec() when that last held a QP. */
     uint32_t presence;          /* enum port_vm_presence, as reported. */
@@ -41,6 +41,7 @@ struct vm_session {
 
     /* The last VM_DHCP; all zeros before the first ATTRS. */
     struct port_msg_vm_dhcp dhcp;
+    struct port_msg_vm_routes routes;   /* Likewise. */
 
     /* The agent's finding: what native mode lacks, or empty. */
     char port_problem[PORT_VM_PROBLEM_SIZE];

@@ -17,6 +17,9 @@
 #define RENEW_S 600
 #define REBIND_S 1200
 
+#define MIN_ANSWER 342          /* The headers, and BOOTP's 300 bytes. */
+#define ROUTE_SIZE 9            /* Prefix length, destination and router. */
+
 #define SERVER_PORT 67
 #define CLIENT_PORT 68
 #define BOOT_REQUEST 1
@@ -65,10 +68,11 @@ enum dhcp_option {
     OPTION_SERVER = 54,
     OPTION_RENEW = 58,
     OPTION_REBIND = 59,
+    OPTION_ROUTES = 121,
     OPTION_END = 255,
 };
 
-_Static_assert(SOLICIT_MAX_ANSWER <= DHCP_ANSWER_SIZE, "dhcp_answer_arp()");
+_Static_assert(SOLICIT_MAX_ANSWER <= DHCP_MAX_ANSWER, "dhcp_answer_arp()");
 
 /* Reads a big-endian number of 'size' bytes. */
 static uint32_t
@@ -202,10 +206,32 @@ put_option(uint8_t *p, enum dhcp_option code, size_t size, uint32_t value)
     return &p[2 + size];
 }
 
-/* Writes the headers of an answer for 'mac' and 'dst' to the zeroed 'frame'.
- * UDP over IPv4 may go without a checksum. */
+/* The zeroed bytes at 'p' give each route the router 0, which is the link. */
+static uint8_t *
+put_routes(uint8_t *p, const struct dhcp_lease *lease)
+{
+    size_t size = 0;
+
+    for (size_t i = 0; i < DHCP_MAX_ROUTES; i++) {
+        if (lease->routes[i]
+            && (lease->routes[i] ^ lease->address) & get_mask(lease)) {
+            p[2 + size] = 32;
+            put(&p[3 + size], 4, lease->routes[i]);
+            size += ROUTE_SIZE;
+        }
+    }
+    if (!size) {
+        return p;
+    }
+    p[0] = OPTION_ROUTES;
+    p[1] = (uint8_t) size;
+    return &p[2 + size];
+}
+
+/* Writes the headers of an answer of 'size' bytes for 'mac' and 'dst' to the
+ * zeroed 'frame'.  UDP over IPv4 may go without a checksum. */
 static void
-put_headers(uint8_t *frame, const struct dhcp_lease *lease,
+put_headers(uint8_t *frame, size_t size, const struct dhcp_lease *lease,
             const uint8_t mac[ETH_ALEN], uint32_t dst)
 {
     uint8_t *ip = &frame[ETH_HLEN];
@@ -220,7 +246,7 @@ put_headers(uint8_t *frame, const struct dhcp_lease *lease,
     put(&frame[offsetof(struct ethhdr, h_proto)], 2, ETH_P_IP);
 
     ip[0] = 4 << 4 | AT_IP_END / 4;
-    put(&ip[AT_IP_LENGTH], 2, DHCP_ANSWER_SIZE - ETH_HLEN);
+    put(&ip[AT_IP_LENGTH], 2, size - ETH_HLEN);
     ip[AT_IP_TTL] = 64;
     ip[AT_IP_PROTOCOL] = IPPROTO_UDP;
     put(&ip[AT_IP_SRC], 4, get_server(lease));
@@ -229,14 +255,14 @@ put_headers(uint8_t *frame, const struct dhcp_lease *lease,
 
     put(&udp[AT_UDP_SRC], 2, SERVER_PORT);
     put(&udp[AT_UDP_DST], 2, CLIENT_PORT);
-    put(&udp[AT_UDP_LENGTH], 2, DHCP_ANSWER_SIZE - ETH_HLEN - AT_IP_END);
+    put(&udp[AT_UDP_LENGTH], 2, size - ETH_HLEN - AT_IP_END);
 }
 
 /* The link has no other server, so a request for another address is refused
  * whichever server it names. */
-static enum dhcp_type
-choose_answer(const struct dhcp_request *request,
-              const struct dhcp_lease *lease)
+enum dhcp_type
+dhcp_choose_answer(const struct dhcp_request *request,
+                   const struct dhcp_lease *lease)
 {
     uint32_t address = request->wanted ? request->wanted : request->current;
 
@@ -245,25 +271,21 @@ choose_answer(const struct dhcp_request *request,
            ? DHCP_ACK : DHCP_NAK;
 }
 
-/* Writes the answer to 'request' to 'frame', and returns its type.
+/* Writes the answer to 'request' to 'frame', and returns its size.
  *
  * RFC 2131 has each NAK broadcast.  A renewing client gets it by unicast here,
  * because a socket that is bound to the old address receives no broadcast. */
-enum dhcp_type
+size_t
 dhcp_encode_answer(const struct dhcp_request *request,
                    const struct dhcp_lease *lease,
-                   uint8_t frame[DHCP_ANSWER_SIZE])
+                   uint8_t frame[DHCP_MAX_ANSWER])
 {
-    enum dhcp_type type = choose_answer(request, lease);
+    enum dhcp_type type = dhcp_choose_answer(request, lease);
     bool grants = type != DHCP_NAK && request->type != DHCP_INFORM;
     uint8_t *msg = &frame[ETH_HLEN + AT_IP_END + AT_UDP_END];
     uint8_t *p = &msg[AT_OPTIONS];
 
-    memset(frame, 0, DHCP_ANSWER_SIZE);
-    put_headers(frame, lease, request->mac,
-                request->current ? request->current
-                : grants && !request->broadcast ? lease->address
-                : INADDR_BROADCAST);
+    memset(frame, 0, DHCP_MAX_ANSWER);
     msg[AT_OP] = BOOT_REPLY;
     msg[AT_HTYPE] = HARDWARE_ETHERNET;
     msg[AT_HLEN] = ETH_ALEN;
@@ -284,9 +306,16 @@ dhcp_encode_answer(const struct dhcp_request *request,
     if (type != DHCP_NAK) {
         p = put_option(p, OPTION_MASK, 4, get_mask(lease));
         p = lease->mtu ? put_option(p, OPTION_MTU, 2, lease->mtu) : p;
+        p = put_routes(p, lease);
     }
-    *p = OPTION_END;
-    return type;
+    *p++ = OPTION_END;
+
+    size_t size = p - frame > MIN_ANSWER ? (size_t) (p - frame) : MIN_ANSWER;
+    put_headers(frame, size, lease, request->mac,
+                request->current ? request->current
+                : grants && !request->broadcast ? lease->address
+                : INADDR_BROADCAST);
+    return size;
 }
 
 /* If the 'size' bytes at 'frame' ask for the server's MAC, writes the reply to
@@ -295,7 +324,7 @@ dhcp_encode_answer(const struct dhcp_request *request,
 size_t
 dhcp_answer_arp(const uint8_t *frame, size_t size,
                 const struct dhcp_lease *lease,
-                uint8_t answer[DHCP_ANSWER_SIZE])
+                uint8_t answer[DHCP_MAX_ANSWER])
 {
     uint8_t server[16] = { [10] = 0xff, [11] = 0xff };
     uint8_t mac[ETH_ALEN];

@@ -23,8 +23,10 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* The size of each answer: the headers, and BOOTP's minimum of 300 bytes. */
-#define DHCP_ANSWER_SIZE 342
+/* Each client takes a datagram of 576 bytes, and so many routes fit into it
+ * and into one option. */
+#define DHCP_MAX_ANSWER 590
+#define DHCP_MAX_ROUTES 28
 
 enum dhcp_type {
     DHCP_DISCOVER = 1,
@@ -39,6 +41,9 @@ struct dhcp_lease {
     uint32_t address;           /* The client's. */
     unsigned int prefix;        /* Its prefix length, from 1 to 31. */
     unsigned int mtu;           /* Bytes; 0: the answer has none. */
+
+    /* Hosts on the link outside the subnet (RFC 3442), or 0. */
+    uint32_t routes[DHCP_MAX_ROUTES];
 };
 
 struct dhcp_request {
@@ -51,11 +56,13 @@ struct dhcp_request {
 };
 
 bool dhcp_decode(const uint8_t *frame, size_t size, struct dhcp_request *);
-enum dhcp_type dhcp_encode_answer(const struct dhcp_request *,
-                                  const struct dhcp_lease *,
-                                  uint8_t frame[DHCP_ANSWER_SIZE]);
+enum dhcp_type dhcp_choose_answer(const struct dhcp_request *,
+                                  const struct dhcp_lease *);
+size_t dhcp_encode_answer(const struct dhcp_request *,
+                          const struct dhcp_lease *,
+                          uint8_t frame[DHCP_MAX_ANSWER]);
 size_t dhcp_answer_arp(const uint8_t *frame, size_t size,
                        const struct dhcp_lease *,
-                       uint8_t answer[DHCP_ANSWER_SIZE]);
+                       uint8_t answer[DHCP_MAX_ANSWER]);
 
 #endif /* lib/frontend/vm/net/dhcp.h */

@@ -23,7 +23,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#define NIC_MAX_ANSWER 512      /* Bytes of a frame for the guest. */
+#define NIC_MAX_ANSWER 590      /* Bytes of a frame for the guest. */
 
 struct device;
 struct nic;

@@ -12,21 +12,33 @@
 
 #define VMXNET3_MAX_MTU 9000
 
-_Static_assert(DHCP_ANSWER_SIZE <= NIC_MAX_ANSWER, "vm_dhcp_serve()");
+_Static_assert(DHCP_MAX_ANSWER <= NIC_MAX_ANSWER, "vm_dhcp_serve()");
+_Static_assert(DHCP_MAX_ROUTES == PORT_VM_MAX_ROUTES, "VM_ROUTES");
 
 /* The core's callback for VM_DHCP. */
 void
 vm_dhcp_handle_lease(void *dev_, const struct port_msg_vm_dhcp *msg)
 {
     struct vm_device *dev = dev_;
-    struct dhcp_lease lease = {
-        .address = msg->prefix && msg->prefix < 32 ? ntohl(msg->address) : 0,
-        .prefix = msg->prefix,
-        .mtu = msg->mtu < VMXNET3_MAX_MTU ? msg->mtu : VMXNET3_MAX_MTU,
-    };
+    struct dhcp_lease *lease = &dev->dhcp.lease;
 
     pthread_mutex_lock(&dev->misc_lock);
-    dev->dhcp.lease = lease;
+    lease->address = msg->prefix && msg->prefix < 32 ? ntohl(msg->address) : 0;
+    lease->prefix = msg->prefix;
+    lease->mtu = msg->mtu < VMXNET3_MAX_MTU ? msg->mtu : VMXNET3_MAX_MTU;
+    pthread_mutex_unlock(&dev->misc_lock);
+}
+
+/* The core's callback for VM_ROUTES. */
+void
+vm_dhcp_handle_routes(void *dev_, const struct port_msg_vm_routes *msg)
+{
+    struct vm_device *dev = dev_;
+
+    pthread_mutex_lock(&dev->misc_lock);
+    for (size_t i = 0; i < DHCP_MAX_ROUTES; i++) {
+        dev->dhcp.lease.routes[i] = ntohl(msg->arrays[i]);
+    }
     pthread_mutex_unlock(&dev->misc_lock);
 }
 
@@ -59,7 +71,7 @@ admits(struct vm_device *dev, const struct dhcp_request *request,
 /* A nic_server for DHCP, and for the ARP that precedes a renewal. */
 size_t
 vm_dhcp_serve(void *dev_, const uint8_t *guest_frame, size_t size,
-              uint8_t answer[DHCP_ANSWER_SIZE])
+              uint8_t answer[DHCP_MAX_ANSWER])
 {
     struct vm_device *dev = dev_;
     struct dhcp_request request;
@@ -75,7 +87,7 @@ vm_dhcp_serve(void *dev_, const uint8_t *guest_frame, size_t size,
     if (!admits(dev, &request, &lease)) {
         return 0;
     }
-    if (dhcp_encode_answer(&request, &lease, answer) == DHCP_NAK) {
+    if (dhcp_choose_answer(&request, &lease) == DHCP_NAK) {
         char text[INET_ADDRSTRLEN];
         uint32_t address = htonl(lease.address);
 
@@ -83,5 +95,5 @@ vm_dhcp_serve(void *dev_, const uint8_t *guest_frame, size_t size,
                       "address; the port has %s now",
                       inet_ntop(AF_INET, &address, text, sizeof text));
     }
-    return DHCP_ANSWER_SIZE;
+    return dhcp_encode_answer(&request, &lease, answer);
 }

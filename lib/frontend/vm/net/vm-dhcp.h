@@ -11,7 +11,7 @@
  * client that has the port's MAC.  The lease stays while the port is down or
  * the agent is away, so that an outage does not cost the guest its address.
  *
- * Place: the core calls vm_dhcp_handle_lease(), and nic.c vm_dhcp_serve().
+ * Place: the core calls vm_dhcp_handle_*(), and nic.c vm_dhcp_serve().
  *
  * Trust: frames are the guest's. */
 
@@ -22,6 +22,7 @@
 #include "frontend/vm/net/dhcp.h"
 
 struct port_msg_vm_dhcp;
+struct port_msg_vm_routes;
 
 struct vm_dhcp {
     /* Guarded by the device's 'misc_lock'. */
@@ -33,7 +34,8 @@ struct vm_dhcp {
 };
 
 void vm_dhcp_handle_lease(void *dev, const struct port_msg_vm_dhcp *);
+void vm_dhcp_handle_routes(void *dev, const struct port_msg_vm_routes *);
 size_t vm_dhcp_serve(void *dev, const uint8_t *guest_frame, size_t size,
-                     uint8_t answer[DHCP_ANSWER_SIZE]);
+                     uint8_t answer[DHCP_MAX_ANSWER]);
 
 #endif /* lib/frontend/vm/net/vm-dhcp.h */
