@@ -4,6 +4,10 @@
 #include "memory/backing.h"
 
 #include <link.h>
+#include <linux/magic.h>
+#include <stdio.h>
+#include <sys/stat.h>
+#include <sys/vfs.h>
 
 #include "memory/mappings.h"
 #include "memory/memfd.h"
@@ -41,12 +45,32 @@ has_fixed_size(const struct mapping *mapping)
                : dl_iterate_phdr(object_has_mapping, (void *) mapping));
 }
 
+/* The name of a mapping is only the beginning of a path, and may be that of
+ * another mount namespace.  So the device must confirm it. */
+static bool
+is_on_tmpfs(const struct mapping *mapping)
+{
+    const char *slash = strrchr(mapping->name, '/');
+    char directory[sizeof mapping->name];
+    struct statfs fs;
+    struct stat st;
+
+    snprintf(directory, sizeof directory, "%.*s",
+             slash ? (int) (slash - mapping->name) + 1 : 0, mapping->name);
+    return mapping_is_named(mapping, "/memfd:")
+           || (!stat(directory, &st) && st.st_dev == mapping->device
+               && !statfs(directory, &fs) && fs.f_type == TMPFS_MAGIC);
+}
+
 /* Returns the enum backing_flags of 'mapping'. */
 unsigned int
 backing_of(const struct mapping *mapping)
 {
     bool can_shrink = mapping->has_file && !has_fixed_size(mapping);
+    bool can_fault = can_shrink && !(mapping->shared && mapping->writable
+                                     && is_on_tmpfs(mapping));
 
     return (mapping->shared ? BACKING_SHARED : BACKING_PRIVATE)
-           | (can_shrink ? BACKING_CAN_SHRINK : 0);
+           | (can_shrink ? BACKING_CAN_SHRINK : 0)
+           | (can_fault ? BACKING_CAN_FAULT : 0);
 }

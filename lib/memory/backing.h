@@ -20,6 +20,8 @@ enum backing_flags {
     BACKING_PRIVATE = 1 << 0,   /* Discarding its pages loses their data. */
     BACKING_SHARED = 1 << 1,    /* Discarding its pages loses nothing. */
     BACKING_CAN_SHRINK = 1 << 2,        /* Truncation can take pages away. */
+    BACKING_CAN_FAULT = 1 << 3, /* With that: a resident page can fault too,
+                                 * as for a block of a full disk. */
 };
 
 unsigned int backing_of(const struct mapping *mapping);

@@ -36,6 +36,9 @@
  * limits. */
 #define MAX_CREDIT (UINT64_C(32) << 20)
 
+/* Faulting in so many resident pages costs about a system call. */
+#define FEW_PAGES 4
+
 /* Pages that one system call examines. */
 #define MINCORE_BATCH 2048
 #define PAGEMAP_BATCH 512
@@ -320,4 +323,23 @@ populate_can_access(const void *address, size_t size, bool write)
 
     errno = saved_errno;
     return can;
+}
+
+/* Returns true if the 'size' bytes at 'address', in one mapping of a file, are
+ * in memory and within the file.  Returns false also if that is no cheaper to
+ * find out than populate_can_access(), which takes each page.  errno is kept.
+ *
+ * mincore() calls every page resident for a process that may no longer write
+ * the file, so the last page is tried too. */
+bool
+populate_is_resident(const void *address, size_t size)
+{
+    int saved_errno = errno;
+    bool is = size > FEW_PAGES * (size_t) getpagesize()
+              && !count_absent(pages_of(address, size), 0)
+              && populate_can_access((const char *) address + size - 1, 1,
+                                     false);
+
+    errno = saved_errno;
+    return is;
 }

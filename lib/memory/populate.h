@@ -26,5 +26,6 @@
 
 int populate(const void *address, size_t size, bool write);
 bool populate_can_access(const void *address, size_t size, bool write);
+bool populate_is_resident(const void *address, size_t size);
 
 #endif /* lib/memory/populate.h */

@@ -19,7 +19,7 @@
 
 /* The largest mapping whose subscription ends with a last region of SIZE
  * bytes.  The kernel walks all of it, which must not dwarf a registration. */
-#define MAX_RELEASE(SIZE) (((size_t) 8 << 20) + 2 * (SIZE))
+#define MAX_RELEASE(SIZE) (((size_t) 64 << 10) + 8 * (SIZE))
 
 /* A mapping that is subscribed to events.  Whole mappings are subscribed,
  * since each part would become a mapping of its own. */
@@ -116,7 +116,8 @@ apply_change(struct range_node *node, void *aux)
 
     if (watch->serial >= change->serial
         || (change->kind == DISCARDED
-            && (watch->backing & ~BACKING_CAN_SHRINK) == BACKING_SHARED)) {
+            && (watch->backing & (BACKING_SHARED | BACKING_PRIVATE))
+               == BACKING_SHARED)) {
         return false;
     }
     if (change->kind != PROTECTED) {
@@ -364,9 +365,14 @@ watch_allows(const struct watch *watch, const void *base, size_t size,
              bool write)
 {
     map_events_wait();
-    return !has_page(watch, (uintptr_t) base, (uintptr_t) base + size, true)
-           && (!(atomic_load(&watch->flags) & WATCH_ASK)
-               || populate_can_access(base, size, write));
+    if (has_page(watch, (uintptr_t) base, (uintptr_t) base + size, true)) {
+        return false;
+    }
+    uint32_t flags = atomic_load(&watch->flags);
+
+    return !(flags & (WATCH_ASK | WATCH_ASK_ABSENT))
+           || (!(flags & WATCH_ASK) && populate_is_resident(base, size))
+           || populate_can_access(base, size, write);
 }
 
 /* Returns whether 'watch' has lost no page. */
@@ -400,6 +406,7 @@ find_area(const struct watch *watch)
 struct survey {
     unsigned int backing;       /* enum backing_flags. */
     bool lacks_events;          /* Some changes are not reported. */
+    unsigned int n_mappings;    /* 0 for a cached one. */
 };
 
 /* A mapping_visitor for the struct survey 'aux'. */
@@ -411,6 +418,7 @@ subscribe_mapping(const struct mapping *mapping, void *aux)
     struct survey *survey = aux;
 
     survey->backing |= area.backing;
+    survey->n_mappings++;
 
     /* First, so that the earliest event finds the entry. */
     lock_watches();
@@ -430,7 +438,7 @@ subscribe_mapping(const struct mapping *mapping, void *aux)
 static void
 subscribe(struct watch *watch)
 {
-    struct survey survey = { find_area(watch).backing, !has_events };
+    struct survey survey = { find_area(watch).backing, !has_events, 0 };
     int error = survey.backing
                 ? 0 : mappings_query(maps_fd, watch->node.start,
                                      watch->node.end, subscribe_mapping,
@@ -438,7 +446,10 @@ subscribe(struct watch *watch)
 
     watch->backing = error ? 0 : survey.backing;
     if (survey.backing & BACKING_CAN_SHRINK) {
-        atomic_fetch_or(&watch->flags, WATCH_ASK);
+        atomic_fetch_or(&watch->flags,
+                        survey.backing & BACKING_CAN_FAULT
+                        || survey.n_mappings > 1 ? WATCH_ASK
+                                                 : WATCH_ASK_ABSENT);
     }
     if (survey.lacks_events || error) {
         atomic_store(&watch_has_no_events, true);

@@ -19,8 +19,8 @@
  *     mprotect                    watch_protecting()    ask the kernel first
  *     truncation of a file        nothing               ask the kernel first
  *
- * Asking is one system call per copy.  An access that is in progress during
- * the change is not protected.
+ * Asking is one or two system calls per copy.  An access that is in progress
+ * during the change is not protected.
  *
  * Place: each region has a watch (verbs/mr.h).  The front end reports the
  * calls that it interposes.  Once a watch gets no events, that includes the
@@ -52,6 +52,7 @@ enum watch_flags {
     WATCH_PLAIN = 1 << 0,       /* Set by an owner that has a fast path. */
     WATCH_ASK = 1 << 1,         /* The kernel is asked before each access. */
     WATCH_LOST = 1 << 2,        /* Some bit of 'lost' is set. */
+    WATCH_ASK_ABSENT = 1 << 3,  /* As WATCH_ASK, unless the pages are there. */
 };
 
 /* All zeros is a watch that allows every access and is not plain. */
