@@ -18,11 +18,11 @@ same(const uint8_t a[16], const uint8_t b[16])
     return !memcmp(a, b, 16);
 }
 
+static const uint8_t nobody[PORT_CM_ID_SIZE];
+
 static bool
 knows_peer(const struct cm_conn *conn)
 {
-    static const uint8_t nobody[PORT_CM_ID_SIZE];
-
     return !same(conn->peer, nobody);
 }
 
@@ -37,6 +37,10 @@ cm_conn_joins(const struct cm_conn *conn, const uint8_t own_gid[16],
 void
 cm_conn_enter(struct cm_conn *conn, enum cm_state state)
 {
+    if (conn->table) {
+        conn->table->n_expecting += cm_expects_channel(state)
+                                    - cm_expects_channel(conn->state);
+    }
     conn->state = state;
     conn->n_ticks = 0;
 }
@@ -364,24 +368,29 @@ handle_failure(struct cm_conn *conn, const struct port_msg_cm *in,
     }
 }
 
+#define FOR_EACH_BY_PEER(CONN, LIST) \
+    LIST_FOR_EACH_SAFE (struct cm_conn, CONN, peer_node, LIST)
+
 static void
 handle_gone(struct cm_table *table, const struct port_msg_cm *in)
 {
-    CM_TABLE_FOR_EACH (conn, table) {
-        if (!same(conn->peer_gid, in->peer_gid)) {
-            continue;
-        } else if (same(conn->peer, in->peer)) {
+    struct list *its = cm_table_by_peer(table, in->peer);
+    struct list *unanswered = cm_table_by_peer(table, nobody);
+
+    FOR_EACH_BY_PEER (conn, its) {
+        if (same(conn->peer_gid, in->peer_gid) && same(conn->peer, in->peer)) {
             end(conn, CM_EVENT_GONE, (int) in->error);
-        } else if (conn->state == CM_REQ_SENT && !knows_peer(conn)) {
+        }
+    }
+    FOR_EACH_BY_PEER (conn, unanswered) {
+        if (same(conn->peer_gid, in->peer_gid) && conn->state == CM_REQ_SENT
+            && !knows_peer(conn)) {
             send_msg(conn, conn->sent);         /* It may have had the REQ. */
         }
     }
 }
 
 /* Sums. */
-
-#define FOR_EACH_BY_PEER(CONN, LIST) \
-    LIST_FOR_EACH_SAFE (struct cm_conn, CONN, peer_node, LIST)
 
 static bool
 is_summed(const struct cm_conn *conn, const uint8_t peer[PORT_CM_ID_SIZE],

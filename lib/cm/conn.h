@@ -117,6 +117,7 @@ struct cm_table {
     const struct cm_ops *ops;   /* The adapter. */
     struct list conns;          /* Contains "struct cm_conn"s, oldest first. */
     uint32_t n_conns;           /* Length of 'conns'. */
+    uint32_t n_expecting;       /* Those with cm_expects_channel(). */
     uint32_t last_number;       /* Of cm_table_new_number(). */
     struct cm_conn *buckets[CM_N_INDEXES][CM_N_BUCKETS];
     struct list by_peer[CM_N_BUCKETS];
@@ -179,6 +180,13 @@ static inline bool
 cm_is_connecting(enum cm_state state)
 {
     return state >= CM_REQ_SENT && state <= CM_REP_RECEIVED;
+}
+
+/* May a channel be about to arrive for a connection in 'state'? */
+static inline bool
+cm_expects_channel(enum cm_state state)
+{
+    return cm_is_connecting(state) && state != CM_REQ_RECEIVED;
 }
 
 #endif /* lib/cm/conn.h */

@@ -65,6 +65,7 @@ cm_table_add(struct cm_table *table, struct cm_conn *conn)
     list_push_back(&table->conns, &conn->node);
     list_push_back(cm_table_by_peer(table, conn->peer), &conn->peer_node);
     table->n_conns++;
+    table->n_expecting += cm_expects_channel(conn->state);
     for (enum cm_index index = 0; index < CM_N_INDEXES; index++) {
         conn->next[index] = *head_of(conn, index);
         *head_of(conn, index) = conn;
@@ -89,6 +90,7 @@ cm_table_remove(struct cm_conn *conn)
     list_remove(&conn->node);
     list_remove(&conn->peer_node);
     conn->table->n_conns--;
+    conn->table->n_expecting -= cm_expects_channel(conn->state);
     conn->table = NULL;
 }
 

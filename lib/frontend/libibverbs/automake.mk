@@ -63,6 +63,7 @@ libpvrdma_frontend_la_SOURCES = \
 	lib/frontend/rdmacm/ucma-host.c \
 	lib/frontend/rdmacm/ucma-id.c \
 	lib/frontend/rdmacm/ucma-listen.c \
+	lib/frontend/rdmacm/ucma-numbers.c \
 	lib/frontend/rdmacm/ucma-option.c \
 	lib/frontend/rdmacm/ucma-open.h \
 	lib/frontend/rdmacm/ucma-peer.c \

@@ -187,6 +187,7 @@ ucma_bind(struct ucma_id *id, const union ucma_addr *addr)
 void
 ucma_unbind(struct ucma_id *id)
 {
+    ucma_drop_number(id);
     id->port = NULL;
     memset(&id->src, 0, sizeof id->src);
 }

@@ -734,22 +734,12 @@ ucma_write(struct ucma_channel *channel, const void *data, size_t size)
     return size;
 }
 
-/* 'channel' is closed: so are its ids.  The lock is held. */
+/* 'channel' is closed: so are its ids, with their events.  An unread request
+ * follows its listener in the list, and ends with it.  The lock is held. */
 void
 ucma_close(struct ucma_channel *channel)
 {
-    struct list *all = ucma_id_all();
-    struct list *node = all->next;
-
-    while (node != all) {
-        struct ucma_id *id = LIST_ELEMENT(node, struct ucma_id, node);
-        node = node->next;
-        if (id->channel == channel) {
-            ucma_id_destroy(id);
-            node = all->next;   /* Others may have gone with it. */
-        }
-    }
-    while (!list_is_empty(&channel->events)) {
-        free(ucma_event_take(channel));
+    LIST_FOR_EACH_POP (struct ucma_id, id, channel_node, &channel->ids) {
+        ucma_id_destroy(id);
     }
 }

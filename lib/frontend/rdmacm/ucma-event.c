@@ -47,6 +47,7 @@ ucma_event_post(struct ucma_event *event)
         bool was_empty = list_is_empty(&channel->events);
 
         list_push_back(&channel->events, &event->node);
+        list_push_back(&event->id->events, &event->id_node);
         if (was_empty) {
             ring(channel);
         }
@@ -61,6 +62,7 @@ remove_event(struct ucma_channel *channel, struct ucma_event *event)
     char byte;
 
     list_remove(&event->node);
+    list_remove(&event->id_node);
     if (!list_is_empty(&channel->events)) {
         ring(channel);
     }
@@ -129,21 +131,15 @@ ucma_event_wait(struct ucma_channel *channel, int cancel_state)
 void
 ucma_events_forget(const struct ucma_id *id, const struct ucma_group *group)
 {
-    struct ucma_channel *channel = id ? id->channel : group->id->channel;
-    struct list *next;
-
-    for (struct list *node = channel->events.next; node != &channel->events;
-         node = next) {
-        struct ucma_event *event = LIST_ELEMENT(node, struct ucma_event,
-                                                node);
+    id = id ? id : group->id;
+    LIST_FOR_EACH_SAFE (struct ucma_event, event, id_node, &id->events) {
         struct ucma_id *request = event->request;
-        next = node->next;
-        if (group ? event->group == group : event->id == id) {
-            remove_event(channel, event);
+
+        if (!group || event->group == group) {
+            remove_event(id->channel, event);
             reserve_free(event);
             if (request) {      /* Of a listener that goes. */
                 ucma_id_destroy(request);
-                next = channel->events.next;    /* It may have had some. */
             }
         }
     }
@@ -154,20 +150,21 @@ void
 ucma_events_move(struct ucma_id *id, struct ucma_channel *channel)
 {
     struct ucma_channel *old = id->channel;
-    struct list *next;
+    struct list moving;
 
-    id->channel = channel;
-    for (struct list *node = old->events.next;
-         old != channel && node != &old->events; node = next) {
-        struct ucma_event *event = LIST_ELEMENT(node, struct ucma_event,
-                                                node);
-        next = node->next;
-        if (event->id == id) {
-            if (event->request) {
-                event->request->channel = channel;
-            }
-            remove_event(old, event);
-            ucma_event_post(event);
+    if (old == channel) {
+        return;
+    }
+    list_init(&moving);
+    LIST_FOR_EACH_SAFE (struct ucma_event, event, id_node, &id->events) {
+        remove_event(old, event);
+        list_push_back(&moving, &event->node);
+    }
+    ucma_id_set_channel(id, channel);
+    LIST_FOR_EACH_POP (struct ucma_event, event, node, &moving) {
+        if (event->request) {
+            ucma_id_set_channel(event->request, channel);
         }
+        ucma_event_post(event);
     }
 }

@@ -168,6 +168,7 @@ create(int fd)
         .fd = fd, .inode = st.st_ino, .pid = owner,
     };
     list_init(&channel->events);
+    list_init(&channel->ids);
     return channel;
 }
 

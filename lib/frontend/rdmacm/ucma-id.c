@@ -12,7 +12,6 @@
 #include "base/id-table.h"
 
 static struct list all_ids = { &all_ids, &all_ids };
-static struct list all_groups = { &all_groups, &all_groups };
 static struct id_table ids, groups;
 static bool ready;
 
@@ -37,7 +36,6 @@ void
 ucma_ids_forget(void)
 {
     list_init(&all_ids);
-    list_init(&all_groups);
     ready = false;
 }
 
@@ -45,6 +43,14 @@ struct list *
 ucma_id_all(void)
 {
     return &all_ids;
+}
+
+void
+ucma_id_set_channel(struct ucma_id *id, struct ucma_channel *channel)
+{
+    id->channel = channel;
+    list_remove(&id->channel_node);
+    list_push_back(&channel->ids, &id->channel_node);
 }
 
 /* Returns a new id of 'channel', or NULL. */
@@ -61,7 +67,10 @@ ucma_id_new(struct ucma_channel *channel, uint64_t uid, uint16_t port_space,
     }
     id->number = number;
     id->uid = uid;
-    id->channel = channel;
+    list_init(&id->channel_node);
+    list_init(&id->events);
+    list_init(&id->groups);
+    ucma_id_set_channel(id, channel);
     id->port_space = port_space;
     id->qp_type = qp_type;
     if (getrandom(&id->psn, sizeof id->psn, GRND_NONBLOCK) < 0) {
@@ -83,22 +92,16 @@ ucma_id_find(uint32_t number)
 void
 ucma_id_destroy(struct ucma_id *id)
 {
-    struct list *next;
-
-    for (struct list *node = all_groups.next; node != &all_groups;
-         node = next) {
-        struct ucma_group *group = LIST_ELEMENT(node, struct ucma_group,
-                                                node);
-        next = node->next;
-        if (group->id == id) {
-            ucma_group_destroy(group);
-        }
+    LIST_FOR_EACH_SAFE (struct ucma_group, group, node, &id->groups) {
+        ucma_group_destroy(group);
     }
     ucma_leave(id);
     ucma_host_leave(id);
     ucma_events_forget(id, NULL);
     id_table_remove(&ids, id->number);
+    ucma_drop_number(id);
     list_remove(&id->node);
+    list_remove(&id->channel_node);
     free(id);
 }
 
@@ -115,7 +118,7 @@ ucma_group_new(struct ucma_id *id, uint64_t uid)
     group->number = number;
     group->uid = uid;
     group->id = id;
-    list_push_back(&all_groups, &group->node);
+    list_push_back(&id->groups, &group->node);
     return group;
 }
 

@@ -204,6 +204,7 @@ static void
 after_fork_in_child(void)
 {
     ucma_ids_forget();
+    ucma_numbers_forget();
     for (size_t i = 0; i < n_ports; i++) {
         ucma_init_conns(&ports[i]);
     }
@@ -352,17 +353,13 @@ ucma_open_ports(void)
 int
 ucma_reserve_channel(const struct ucma_id *id)
 {
-    const struct list *all = ucma_id_all();
     unsigned int n = 1;
 
     if (!id->port || !id->port->device) {
         return 0;
     }
-    for (struct list *node = all->next; node != all; node = node->next) {
-        uint8_t state = LIST_ELEMENT(node, struct ucma_id, node)->conn.state;
-
-        n += (state == CM_REQ_SENT || state == CM_REP_SENT
-              || state == CM_REP_RECEIVED);
+    for (size_t i = 0; i < n_ports; i++) {
+        n += ports[i].conns.n_expecting;
     }
     int error = high_fd_reserve(n);
     if (error) {

@@ -49,6 +49,7 @@
 #include <rdma/rdma_user_cm.h>
 
 #include "base/list.h"
+#include "base/range-tree.h"
 #include "base/reserve.h"
 #include "cm/conn.h"
 #include "verbs/device.h"
@@ -75,6 +76,7 @@ struct ucma_channel {
     ino_t inode;                /* Of 'fd': is it still that? */
     pid_t pid;
     struct list events;         /* Contains "struct ucma_event"s. */
+    struct list ids;            /* Contains "struct ucma_id"s. */
 };
 
 union ucma_addr {
@@ -97,6 +99,10 @@ struct ucma_addr_ib {
 /* What rdma_create_id() makes, or a request for a connection. */
 struct ucma_id {
     struct list node;           /* In the list of all. */
+    struct list channel_node;   /* In its channel's 'ids'. */
+    struct range_node by_number;        /* See ucma-numbers.c. */
+    struct list events;         /* Its unread ones, by 'id_node'. */
+    struct list groups;         /* Contains "struct ucma_group"s. */
     uint32_t number;
     uint64_t uid;               /* librdmacm's; 0: not accepted yet. */
     struct ucma_channel *channel;
@@ -144,7 +150,7 @@ struct ucma_id {
 
 /* A group that an id has joined. */
 struct ucma_group {
-    struct list node;           /* In the list of all. */
+    struct list node;           /* In its id's 'groups'. */
     uint32_t number;
     uint64_t uid;
     struct ucma_id *id;
@@ -173,6 +179,7 @@ enum ucma_event_type {
 
 struct ucma_event {
     struct list node;           /* In its channel's. */
+    struct list id_node;        /* In its id's. */
     struct ucma_id *id;         /* For which it counts. */
     struct ucma_id *request;    /* The new one; or NULL. */
     struct ucma_group *group;   /* Or NULL. */
@@ -214,6 +221,7 @@ void ucma_close(struct ucma_channel *);
 struct ucma_id *ucma_id_new(struct ucma_channel *, uint64_t uid,
                             uint16_t port_space, uint8_t qp_type);
 struct ucma_id *ucma_id_find(uint32_t number);
+void ucma_id_set_channel(struct ucma_id *, struct ucma_channel *);
 void ucma_id_destroy(struct ucma_id *);
 struct list *ucma_id_all(void);
 void ucma_ids_forget(void);
@@ -236,8 +244,16 @@ bool ucma_addr_is_wild(const union ucma_addr *);
 bool ucma_addr_is_of_port(const union ucma_addr *);
 uint32_t ucma_service(uint16_t port_space, in_port_t port);
 
-/* ucma-listen.c */
+/* ucma-numbers.c */
+typedef bool ucma_id_visitor(struct ucma_id *, void *aux);
 int ucma_take_number(struct ucma_id *);
+int ucma_draw_number(struct ucma_id *);
+int ucma_check_number(const struct ucma_id *, bool listening);
+void ucma_drop_number(struct ucma_id *);
+bool ucma_visit_service(uint32_t service, ucma_id_visitor *, void *aux);
+void ucma_numbers_forget(void);
+
+/* ucma-listen.c */
 int ucma_bind_number(uint32_t number, const union ucma_addr *);
 int ucma_listen(uint32_t number, uint32_t backlog);
 void ucma_listen_no_more(const struct ucma_id *);
