@@ -623,6 +623,7 @@ EXTRA_DIST += \
 	tests/overlap/rounds.py \
 	tests/overlap/run \
 	tests/site/bed.py \
+	tests/site/first_day.py \
 	tests/site/procedures.py \
 	tests/site/run
 

@@ -24,15 +24,16 @@
 /* Destinations that the agent is told of in one go, with no lock held. */
 #define BATCH 16
 
-static uint32_t
-hash_address(const struct wr_address *to)
+#define GOLDEN UINT64_C(0x9e3779b97f4a7c15)
+
+static inline struct ud_dest **
+bucket_of(const struct ud *ud, const uint8_t dgid[16], uint32_t qpn)
 {
     uint64_t low;
 
-    memcpy(&low, to->dgid + 8, sizeof low);
-    uint64_t x = (low ^ (uint64_t) to->qpn << 32 ^ to->sgid_index)
-                 * UINT64_C(0x9e3779b97f4a7c15);
-    return x >> 40 & (UD_N_BUCKETS - 1);
+    memcpy(&low, dgid + 8, sizeof low);
+    uint64_t x = (low ^ low >> 32) * GOLDEN + qpn;
+    return &ud->buckets[x * GOLDEN >> 40 & ud->bucket_mask];
 }
 
 /* Is it the same place, as the agent has it? */
@@ -47,7 +48,7 @@ is_at(const struct wr_address *a, const struct wr_address *b)
 struct ud_dest *
 ud_dest_lookup(struct ud *ud, const struct wr_address *to)
 {
-    struct ud_dest *dest = ud->buckets[hash_address(to)];
+    struct ud_dest *dest = *bucket_of(ud, to->dgid, to->qpn);
     while (dest && !ud_address_equals(&dest->to, to)) {
         dest = dest->next;
     }
@@ -57,14 +58,19 @@ ud_dest_lookup(struct ud *ud, const struct wr_address *to)
 static void
 forget(struct ud *ud, struct ud_dest *dest)
 {
-    struct ud_dest **p = &ud->buckets[hash_address(&dest->to)];
+    struct ud_dest **p = bucket_of(ud, dest->to.dgid, dest->to.qpn);
 
     while (*p != dest) {
         p = &(*p)->next;
     }
     *p = dest->next;
     list_remove(&dest->node);
+    list_remove(&dest->group_node);
+    list_remove(&dest->untold_node);
+    list_remove(&dest->wanting_node);
     ud->n_dests--;
+    atomic_fetch_sub_explicit(&ud->qp->device->ud->n_dests, 1,
+                              memory_order_relaxed);
     if (ud->last == dest) {
         ud->last = NULL;
     }
@@ -73,13 +79,96 @@ forget(struct ud *ud, struct ud_dest *dest)
     free(dest);
 }
 
+/* Gives the zeroed 'ud' no destinations. */
+void
+ud_dest_init_all(struct ud *ud)
+{
+    ud->buckets = ud->first_buckets;
+    ud->bucket_mask = UD_FIRST_BUCKETS - 1;
+    list_init(&ud->dests);
+    list_init(&ud->groups);
+    list_init(&ud->untold);
+    list_init(&ud->wanting);
+}
+
+static void
+free_buckets(struct ud *ud)
+{
+    if (ud->buckets != ud->first_buckets) {
+        free((void *) ud->buckets);
+    }
+    memset((void *) ud->first_buckets, 0, sizeof ud->first_buckets);
+}
+
 /* Forgets all destinations of 'ud', whose home is held. */
 void
 ud_dest_free_all(struct ud *ud)
 {
-    while (!list_is_empty(&ud->dests)) {
-        forget(ud, LIST_ELEMENT(ud->dests.next, struct ud_dest, node));
+    LIST_FOR_EACH_SAFE (struct ud_dest, dest, node, &ud->dests) {
+        forget(ud, dest);
     }
+    free_buckets(ud);
+    ud_dest_init_all(ud);
+}
+
+static void
+put_in_bucket(struct ud *ud, struct ud_dest *dest)
+{
+    struct ud_dest **bucket = bucket_of(ud, dest->to.dgid, dest->to.qpn);
+
+    dest->next = *bucket;
+    *bucket = dest;
+}
+
+/* Without memory the chains grow longer. */
+static void
+double_buckets(struct ud *ud)
+{
+    size_t n = 2 * ((size_t) ud->bucket_mask + 1);
+    struct ud_dest **buckets = calloc(n, sizeof(struct ud_dest *));
+
+    if (buckets) {
+        free_buckets(ud);
+        ud->buckets = buckets;
+        ud->bucket_mask = n - 1;
+        LIST_FOR_EACH (struct ud_dest, dest, node, &ud->dests) {
+            put_in_bucket(ud, dest);
+        }
+    }
+}
+
+static bool
+is_full(const struct ud *ud)
+{
+    return ud->n_dests >= UD_OWN_DESTS
+           && atomic_load_explicit(&ud->qp->device->ud->n_dests,
+                                   memory_order_relaxed) >= UD_MAX_DESTS;
+}
+
+/* 'ud' has a destination. */
+static void
+forget_any(struct ud *ud)
+{
+    uint32_t i = ++ud->n_replaced * GOLDEN >> 40;
+
+    while (!ud->buckets[i & ud->bucket_mask]) {
+        i++;
+    }
+    struct ud_dest *oldest = ud->buckets[i & ud->bucket_mask];
+    while (oldest->next) {
+        oldest = oldest->next;
+    }
+    forget(ud, oldest);
+}
+
+/* Moves 'node' to the end of 'list', a list of work for the background thread.
+ */
+static void
+add_work(struct ud *ud, struct list *list, struct list *node)
+{
+    list_remove(node);
+    list_push_back(list, node);
+    ud_wake(ud);
 }
 
 /* Has the agent asked where 'dest' is. */
@@ -87,7 +176,41 @@ void
 ud_dest_ask(struct ud *ud, struct ud_dest *dest)
 {
     dest->state = UD_DEST_NEW;
-    ud_work(ud->qp->device);
+    add_work(ud, &ud->untold, &dest->untold_node);
+}
+
+static PV_NOINLINE struct ud_dest *
+add_dest(struct ud *ud, const struct wr_address *to)
+{
+    struct ud_dest *dest = calloc(1, sizeof *dest);
+
+    if (!dest) {
+        return NULL;
+    }
+    if (is_full(ud)) {
+        forget_any(ud);
+    } else if (ud->n_dests > ud->bucket_mask) {
+        double_buckets(ud);
+    }
+    memcpy(dest->to.dgid, to->dgid, sizeof dest->to.dgid);
+    dest->to.sgid_index = to->sgid_index;
+    dest->to.qpn = to->qpn;
+    dest->to.class_flow = to->class_flow;
+    dest->to.hop_limit = to->hop_limit;
+    dest->serial = to->serial;
+    put_in_bucket(ud, dest);
+    list_push_back(&ud->dests, &dest->node);
+    list_init(&dest->group_node);
+    list_init(&dest->untold_node);
+    list_init(&dest->wanting_node);
+    if (gid_is_multicast(to->dgid)) {
+        list_push_back(&ud->groups, &dest->group_node);
+    }
+    ud->n_dests++;
+    atomic_fetch_add_explicit(&ud->qp->device->ud->n_dests, 1,
+                              memory_order_relaxed);
+    ud_dest_ask(ud, dest);
+    return dest;
 }
 
 /* Returns the destination with the address 'to', which becomes known if it is
@@ -98,31 +221,8 @@ ud_dest_get(struct ud *ud, const struct wr_address *to)
 {
     struct ud_dest *dest = ud_dest_lookup(ud, to);
 
-    if (PV_LIKELY(dest)) {
-        ud->last = dest;
-        return dest;
-    }
-    if (ud->n_dests == UD_MAX_DESTS) {
-        forget(ud, LIST_ELEMENT(ud->dests.next, struct ud_dest, node));
-    }
-    dest = calloc(1, sizeof *dest);
-    if (!dest) {
-        return NULL;
-    }
-    memcpy(dest->to.dgid, to->dgid, sizeof dest->to.dgid);
-    dest->to.sgid_index = to->sgid_index;
-    dest->to.qpn = to->qpn;
-    dest->to.class_flow = to->class_flow;
-    dest->to.hop_limit = to->hop_limit;
-    dest->serial = to->serial;
-    uint32_t i = hash_address(to);
-    dest->next = ud->buckets[i];
-    ud->buckets[i] = dest;
-    list_push_back(&ud->dests, &dest->node);
-    ud->n_dests++;
-    ud->last = dest;
-    ud_dest_ask(ud, dest);
-    return dest;
+    ud->last = PV_LIKELY(dest) ? dest : add_dest(ud, to);
+    return ud->last;
 }
 
 /* Makes the destinations of all waiting requests known, so that the agent
@@ -135,8 +235,7 @@ ud_dest_look_ahead(struct ud *ud)
     if (ud->looked_to - r->sent > r->head - r->sent) {
         ud->looked_to = r->sent;
     }
-    for (; ud->looked_to != r->head && ud->n_dests < UD_MAX_DESTS;
-         ud->looked_to++) {
+    for (; ud->looked_to != r->head && !is_full(ud); ud->looked_to++) {
         const struct swqe *wqe = sq_entry(ud->qp, ud->looked_to);
 
         if (wqe->opcode != WR_MALFORMED) {
@@ -153,9 +252,11 @@ collect(struct ud *ud, struct port_msg_resolve msgs[BATCH])
     size_t n = 0;
 
     spin_lock(&ud->home.lock);
-    for (struct list *node = ud->dests.next;
-         node != &ud->dests && n < BATCH; node = node->next) {
-        struct ud_dest *dest = LIST_ELEMENT(node, struct ud_dest, node);
+    while (n < BATCH && !list_is_empty(&ud->untold)) {
+        struct ud_dest *dest = LIST_ELEMENT(ud->untold.next, struct ud_dest,
+                                            untold_node);
+
+        list_remove(&dest->untold_node);
         if (dest->state != UD_DEST_NEW
             && (dest->state != UD_DEST_READY || dest->told)) {
             continue;
@@ -215,6 +316,8 @@ ud_resolve_again(struct device *device)
         for (struct list *d = ud->dests.next; d != &ud->dests; d = d->next) {
             struct ud_dest *dest = LIST_ELEMENT(d, struct ud_dest, node);
             dest->told = false;
+            list_remove(&dest->untold_node);
+            list_push_back(&ud->untold, &dest->untold_node);
             if (dest->state == UD_DEST_ASKED) {
                 dest->state = UD_DEST_NEW;
             }
@@ -226,11 +329,11 @@ ud_resolve_again(struct device *device)
 
 /* Notes the agent's answer in 'dest'. */
 static void
-set_route(struct device *device, struct ud_dest *dest,
+set_route(struct ud *ud, struct ud_dest *dest,
           const struct port_msg_resolved *msg)
 {
     const struct channel *channel
-        = msg->channel ? channel_find(device, msg->channel) : NULL;
+        = msg->channel ? channel_find(ud->qp->device, msg->channel) : NULL;
     struct lane *lane = channel && msg->side <= 1
                         ? channel->lanes[channel->loop ? msg->side : 0]
                         : NULL;
@@ -245,10 +348,14 @@ set_route(struct device *device, struct ud_dest *dest,
         return;
     }
     dest->state = UD_DEST_READY;
-    dest->is_native = dest->wants_ah = channel->is_hca;
+    dest->is_native = channel->is_hca;
     dest->gid_index = msg->device_gid_index;
+    list_remove(&dest->wanting_node);
     if (channel->is_hca) {
-        ud_work(device);
+        add_work(ud, &ud->wanting, &dest->wanting_node);
+    }
+    if (!dest->told) {
+        add_work(ud, &ud->untold, &dest->untold_node);
     }
     dest->route.lane = lane;
     spin_lock(&lane->lock);
@@ -278,10 +385,10 @@ ud_handle_resolved(void *device_, const struct port_msg_resolved *msg)
     }
     memcpy(to.dgid, msg->peer_gid, sizeof to.dgid);
     spin_lock(&qp->ud->home.lock);
-    for (struct ud_dest *dest = qp->ud->buckets[hash_address(&to)]; dest;
+    for (struct ud_dest *dest = *bucket_of(qp->ud, to.dgid, to.qpn); dest;
          dest = dest->next) {
         if (is_at(&dest->to, &to)) {
-            set_route(device, dest, msg);
+            set_route(qp->ud, dest, msg);
         }
     }
     ud_run(qp, NULL);
@@ -326,6 +433,9 @@ set_routes(struct ud *ud, struct ud_dest *dest, struct ud_route *new,
     dest->routes = new;
     dest->n_routes = n;
     dest->state = UD_DEST_READY;
+    if (!dest->told) {
+        add_work(ud, &ud->untold, &dest->untold_node);
+    }
 }
 
 /* Stores the ways to the members that 'msg' tells in 'routes'.  Returns how
@@ -356,7 +466,7 @@ set_members(struct ud *ud, const uint8_t mgid[16],
             const struct ud_route *routes, uint32_t n)
 {
     spin_lock(&ud->home.lock);
-    LIST_FOR_EACH (struct ud_dest, dest, node, &ud->dests) {
+    LIST_FOR_EACH (struct ud_dest, dest, group_node, &ud->groups) {
         if (!memcmp(dest->to.dgid, mgid, sizeof dest->to.dgid)) {
             struct ud_route *copy = malloc(n * sizeof *copy + 1);
             if (copy) {
@@ -397,20 +507,33 @@ ud_no_qp(struct lane *lane, uint32_t qpn)
     if (atomic_load(&lane->device->ud->n_uds)
         && lane->n_no_qps < sizeof lane->no_qps / sizeof lane->no_qps[0]) {
         lane->no_qps[lane->n_no_qps++] = qpn;
-        ud_work(lane->device);
+        atomic_store(&lane->device->ud->has_no_qps, true);
+        device_kick(lane->device);
     }
 }
 
+/* The device's mutex is held. */
 static void
 forget_qpn(struct ud *ud, const struct lane *lane, uint32_t qpn,
            uint64_t retry_ns)
 {
+    const struct device_attr *own = &ud->qp->device->attr;
+    const struct channel *channel = lane->owner;
+    uint32_t n_gids = !channel ? 0
+                      : channel->loop ? own->n_gids : channel->n_peer_gids;
+
     spin_lock(&ud->home.lock);
-    LIST_FOR_EACH (struct ud_dest, dest, node, &ud->dests) {
-        if (dest->state == UD_DEST_READY && dest->to.qpn == qpn
-            && dest->route.lane == lane) {
-            dest->state = UD_DEST_NONE;
-            dest->retry_ns = retry_ns;
+    for (uint32_t i = 0; i < n_gids; i++) {
+        const uint8_t *gid = channel->loop ? own->gids[i].raw
+                                           : channel->peer_gids[i];
+
+        for (struct ud_dest *dest = *bucket_of(ud, gid, qpn); dest;
+             dest = dest->next) {
+            if (dest->state == UD_DEST_READY && dest->to.qpn == qpn
+                && dest->route.lane == lane) {
+                dest->state = UD_DEST_NONE;
+                dest->retry_ns = retry_ns;
+            }
         }
     }
     spin_unlock(&ud->home.lock);
@@ -492,13 +615,13 @@ ud_native_send(struct qp *qp, const struct swqe *wqe, struct ud_dest *dest,
     if (PV_UNLIKELY(wqe->to.serial != dest->serial)) {
         dest->serial = wqe->to.serial;
         if (dest->ah && clock_now_ns() - dest->ah_ns > FRESH_NS) {
-            dest->wants_ah = true;      /* The old one serves until then. */
-            ud_work(qp->device);
+            /* The old one serves until then. */
+            add_work(qp->ud, &qp->ud->wanting, &dest->wanting_node);
         }
     }
     if (PV_UNLIKELY(!dest->ah)
         || (held && held != lane && !spin_trylock(&lane->lock))) {
-        ud_work(qp->device);    /* It will run us again. */
+        ud_wake(qp->ud);        /* It will run us again. */
         return EAGAIN;
     } else if (!held) {
         spin_lock(&lane->lock);
@@ -527,21 +650,15 @@ ud_native_send(struct qp *qp, const struct swqe *wqe, struct ud_dest *dest,
 static bool
 find_wanting(struct ud *ud, struct wr_address *to, uint8_t *gid_index)
 {
-    bool found = false;
-
     spin_lock(&ud->home.lock);
-    for (struct list *node = ud->dests.next; node != &ud->dests && !found;
-         node = node->next) {
-        struct ud_dest *dest = LIST_ELEMENT(node, struct ud_dest, node);
-        if (dest->wants_ah) {
-            dest->wants_ah = false;
-            *to = dest->to;
-            *gid_index = dest->gid_index;
-            found = true;
-        }
+    const struct ud_dest *dest
+        = list_pop(&ud->wanting, offsetof(struct ud_dest, wanting_node));
+    if (dest) {
+        *to = dest->to;
+        *gid_index = dest->gid_index;
     }
     spin_unlock(&ud->home.lock);
-    return found;
+    return dest;
 }
 
 /* 'ah' is what 'to' is on the device; NULL: there is none, for 'error'. */

@@ -42,6 +42,9 @@ struct ud_route {
 struct ud_dest {
     struct ud_dest *next;       /* In its bucket. */
     struct list node;           /* In ud's 'dests'. */
+    struct list group_node;     /* In ud's 'groups', or in no list. */
+    struct list untold_node;    /* Likewise for 'untold'... */
+    struct list wanting_node;   /* ...and for 'wanting'. */
     struct wr_address to;       /* But for Q_Key and serial, which are 0. */
     enum ud_dest_state state;
     bool told;                  /* The present agent knows of it. */
@@ -52,7 +55,6 @@ struct ud_dest {
 
     /* Of a native endpoint, see ud-dest.c: */
     bool is_native;             /* UD_DEST_READY. */
-    bool wants_ah;              /* An address handle is to be made. */
     uint8_t gid_index;          /* The device's, to send from. */
     uint16_t serial;            /* Of the program's handle. */
     struct offload_ah *ah;       /* The device's; NULL: none yet. */
@@ -98,6 +100,7 @@ int ud_gather(const struct qp *, const struct swqe *, struct transport_iov *,
 void ud_stop_waiting(struct qp *, struct lane *held);
 void ud_dest_look_ahead(struct ud *);
 void ud_dest_ask(struct ud *, struct ud_dest *);
+void ud_dest_init_all(struct ud *);
 void ud_dest_free_all(struct ud *);
 int ud_native_check(const struct qp *, const struct swqe *);
 int ud_native_send(struct qp *, const struct swqe *, struct ud_dest *,

@@ -166,7 +166,7 @@ place(struct qp *qp, const struct datagram *d, struct cq_poller *poller)
     complete_recv(qp, rwqe, d, error, poller);
     if (PV_UNLIKELY(error)) {
         qp->ud->rx_failed = true;
-        ud_work(qp->device);
+        ud_wake(qp->ud);
         return true;
     }
     qp_count(&qp->row->rx_messages, 1);
@@ -182,9 +182,6 @@ free_waiting(struct ud *ud, struct waiting *w)
     list_remove(&w->node);
     ud->waiting_bytes -= sizeof *w + w->d.length;
     free(w);
-    if (list_is_empty(&ud->waiting)) {
-        atomic_fetch_sub(&ud->qp->device->ud->n_waiting, 1);
-    }
 }
 
 /* Lets 'd' wait for a receive of 'ud', whose rx_lock is held, if not too many
@@ -214,8 +211,7 @@ wait_for_recv(struct ud *ud, const struct datagram *d)
     w->d.lane = NULL;
     ud->waiting_bytes += sizeof *w + d->length;
     if (list_is_empty(&ud->waiting)) {
-        atomic_fetch_add(&ud->qp->device->ud->n_waiting, 1);
-        device_kick(ud->qp->device);    /* There is a timer now. */
+        ud_wake(ud);            /* There is a timer now. */
     }
     list_push_back(&ud->waiting, &w->node);
 }

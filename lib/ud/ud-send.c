@@ -293,7 +293,7 @@ send_by(struct qp *qp, const struct swqe *wqe, const struct ud_route *route,
 
     if (held && held != lane && !spin_trylock(&lane->lock)) {
         if (held->offload) {
-            ud_work(qp->device);        /* Nobody has turns there. */
+            ud_wake(qp->ud);            /* Nobody has turns there. */
         } else {
             wait_for_room(qp, held, false);     /* Of two lanes we wait for
                                                  * one. */
@@ -432,7 +432,7 @@ ud_run(struct qp *qp, struct lane *held)
         sq_report(qp, wqe, WC_SUCCESS, 0, NULL);
     }
     if (PV_UNLIKELY(r->source_left)) {
-        ud_work(qp->device);    /* More, but now it is others' turn. */
+        ud_wake(qp->ud);        /* More, but now it is others' turn. */
     }
 }
 
@@ -593,7 +593,7 @@ void
 ud_resume(struct qp *qp, struct lane *lane)
 {
     if (!lane || !spin_trylock(&qp->ud->home.lock)) {
-        ud_work(qp->device);
+        ud_wake(qp->ud);
         return;
     }
     if (!qp->ud->waits_on) {    /* Else that lane lets it go on. */
@@ -615,7 +615,7 @@ release_waiting(struct lane *lane)
         next = node->next;
         if (turn->run == ud_run_waiting) {
             turn_leave(turn);
-            ud_work(lane->device);
+            ud_wake(LIST_ELEMENT(turn, struct qp, sq.turn)->ud);
             any = true;
         }
     }

@@ -40,7 +40,8 @@ ud_create(struct qp *qp)
     list_init(&ud->home.ack_list);
     /* What is left over waits elsewhere: the home is nobody's to serve. */
     atomic_init(&ud->home.server, SERVER_POLLER);
-    list_init(&ud->dests);
+    list_init(&ud->due_node);
+    ud_dest_init_all(ud);
     spin_init(&ud->rx_lock);
     list_init(&ud->waiting);
     qp->sq.psn_shift = CHAN_SEGMENT_SHIFT;
@@ -165,6 +166,10 @@ ud_leave(struct qp *qp)
     for_each_lane(ud, remove_lane);
     ud_forget(qp);
     ud_reset_recv(qp);
+    spin_lock(&device->ud->due_lock);
+    ud->has_left = true;
+    list_remove(&ud->due_node);
+    spin_unlock(&device->ud->due_lock);
 }
 
 /* Tells 'lane' who is at the other end of 'channel', which it is of. */
@@ -213,13 +218,30 @@ ud_quiesce(struct device *device)
     }
 }
 
-/* Has the background thread call ud_run_device() soon.  Any lock may be
- * held. */
-void
-ud_work(struct device *device)
+/* Returns true if the background thread has to be woken for 'ud'.  It comes by
+ * itself for one that is due 'later'. */
+static bool
+make_due(struct ud *ud, bool later)
 {
-    if (!atomic_exchange(&device->ud->work, true)) {
-        device_kick(device);
+    struct ud_device *all = ud->qp->device->ud;
+
+    spin_lock(&all->due_lock);
+    if (!ud->has_left && list_is_empty(&ud->due_node)) {
+        list_push_back(&all->due, &ud->due_node);
+    }
+    atomic_store(&all->has_due, true);
+    bool must_kick = !later && !all->is_kicked;
+    all->is_kicked |= must_kick;
+    spin_unlock(&all->due_lock);
+    return must_kick;
+}
+
+/* Has the background thread look at 'ud' soon.  Any lock may be held. */
+void
+ud_wake(struct ud *ud)
+{
+    if (make_due(ud, false)) {
+        device_kick(ud->qp->device);
     }
 }
 
@@ -237,7 +259,7 @@ show_strays(struct device *device)
     }
 }
 
-/* Does for 'ud' what ud_work() was called for. */
+/* Does for 'ud' what ud_wake() was called for. */
 static void
 run_one(struct ud *ud)
 {
@@ -258,27 +280,48 @@ run_one(struct ud *ud)
     spin_unlock(&ud->home.lock);
 }
 
-/* The background thread's turn: what ud_work() was called for, and datagrams
+/* Returns the first QP that is due, or NULL.  It may become due again. */
+static struct ud *
+take_due(struct ud_device *all)
+{
+    spin_lock(&all->due_lock);
+    struct ud *ud = list_pop(&all->due, offsetof(struct ud, due_node));
+    spin_unlock(&all->due_lock);
+    return ud;
+}
+
+/* The background thread's turn: what ud_wake() was called for, and datagrams
  * that wait for receives.  The mutex is held.  Returns true if there are such
  * datagrams. */
 bool
 ud_run_device(struct device *device)
 {
-    bool work = atomic_load(&device->ud->work)
-                && atomic_exchange(&device->ud->work, false);
-    bool waiting = atomic_load(&device->ud->n_waiting) != 0;
+    struct ud_device *all = device->ud;
     bool left = false;
 
-    if (PV_LIKELY(!work && !waiting)) {
+    if (PV_UNLIKELY(atomic_load(&all->has_no_qps))
+        && atomic_exchange(&all->has_no_qps, false)) {
+        ud_dest_forget_no_qps(device);
+    }
+    if (PV_LIKELY(!atomic_load(&all->has_due))) {
         return false;
     }
+
+    /* Those that become due from here on have their turn in the next round. */
+    spin_lock(&all->due_lock);
+    const struct list *last = list_is_empty(&all->due) ? NULL : all->due.prev;
+    all->is_kicked = false;
+    atomic_store(&all->has_due, false);
+    spin_unlock(&all->due_lock);
+
     uint64_t now = clock_now_ns();
-    ud_dest_forget_no_qps(device);
-    LIST_FOR_EACH (struct ud, ud, device_node, &device->ud->uds) {
-        if (work) {
-            run_one(ud);
+    for (struct ud *ud; last && (ud = take_due(all));) {
+        last = last == &ud->due_node ? NULL : last;
+        run_one(ud);
+        if (ud_recv_run(ud, now)) {
+            make_due(ud, true);
+            left = true;
         }
-        left = ud_recv_run(ud, now) || left;
     }
     show_strays(device);
     return left;
@@ -343,6 +386,8 @@ ud_init(struct device *device)
         return ENOMEM;
     }
     list_init(&device->ud->uds);
+    list_init(&device->ud->due);
+    spin_init(&device->ud->due_lock);
     spin_init(&device->ud->mcast_lock);
     for (int i = 0; i < MCAST_N_BUCKETS; i++) {
         list_init(&device->ud->mcast[i]);
@@ -385,11 +430,12 @@ qp_modified(struct qp *qp, uint8_t from, uint8_t to, uint32_t mask)
     return 0;
 }
 
+/* A QP whose datagrams wait for a receive is due. */
 static void
 srq_refilled(struct srq *srq)
 {
     if (atomic_load(&srq->device->ud->n_uds)) {
-        ud_work(srq->device);
+        device_kick(srq->device);
     }
 }
 

@@ -18,7 +18,7 @@
  *     sq_commit() --> ud_run() --> destination? --> READY: lane's send()
  *                                   |     ^  |       no room: lane's turns
  *                                   v     |  |
- *                     ud_work, kick |     |  +-> NONE: dropped, "sent"
+ *                     ud_wake, kick |     |  +-> NONE: dropped, "sent"
  *                                   v     |
  *             background: RESOLVE --+   RESOLVED
  *
@@ -79,9 +79,13 @@ struct ud_device {
     struct list mcast[MCAST_N_BUCKETS];
     struct ud_gids *_Atomic gids;
     _Atomic uint32_t n_uds;     /* In 'uds'. */
-    _Atomic uint32_t n_waiting; /* QPs that have datagrams waiting. */
+    _Atomic uint32_t n_dests;   /* Of all QPs. */
     _Atomic uint32_t n_strays;  /* Datagrams for nobody. */
-    _Atomic bool work;          /* ud_run_device() is to be called. */
+    _Atomic bool has_no_qps;    /* ud_no_qp() was told of one. */
+    _Atomic bool has_due;       /* ud_run_device() is to look at 'due'. */
+    struct list due;            /* Contains "struct ud"s. */
+    bool is_kicked;             /* The thread was woken for them. */
+    struct spinlock due_lock;   /* For those two; the last in any order. */
 };
 
 /* How long a datagram waits for a receive, and how many bytes, headers and
@@ -94,9 +98,12 @@ struct ud_device {
  * may be for others, do not wait. */
 #define UD_LOST_NS (1000 * UINT64_C(1000000))
 
-/* Destinations that a QP remembers; beyond them the oldest is forgotten. */
-#define UD_MAX_DESTS 4096
-#define UD_N_BUCKETS 512
+/* A QP remembers UD_OWN_DESTS destinations, and more while the device has
+ * fewer than UD_MAX_DESTS.  Then a new one replaces a random one: replacing
+ * the oldest would always miss for a sender that goes round. */
+#define UD_OWN_DESTS 4096
+#define UD_MAX_DESTS 65536
+#define UD_FIRST_BUCKETS 16
 
 struct ud_dest;
 
@@ -104,16 +111,24 @@ struct ud {
     struct qp *qp;              /* Immutable... */
     uint32_t mtu;               /* ...both.  Longest datagram, bytes. */
     struct list device_node;    /* In device's 'uds'; device's mutex. */
+    struct list due_node;       /* In device's 'due', or in no list... */
+    bool has_left;              /* ...for good.  Device's 'due_lock'. */
     _Atomic uint32_t n_attached;        /* To groups; device's mutex. */
 
     /* Requester; guarded by home.lock. */
     struct lane home;
     struct lane *waits_on;      /* In whose line we stand; NULL: none.  That
                                  * lane may have thrown us out. */
-    struct ud_dest *buckets[UD_N_BUCKETS];
+    struct ud_dest **buckets;   /* 'first_buckets', or an owned array. */
+    uint32_t bucket_mask;       /* Their number, less 1. */
     struct ud_dest *last;       /* That was found; or NULL. */
-    struct list dests;          /* The oldest first. */
+    struct list dests;          /* All. */
+    struct list groups;         /* Those that are multicast groups. */
+    struct list untold;         /* Those that the agent may have to hear of. */
+    struct list wanting;        /* Those that need an address handle. */
     uint32_t n_dests;
+    uint32_t n_replaced;        /* Free-running. */
+    struct ud_dest *first_buckets[UD_FIRST_BUCKETS];
     uint32_t n_sent;            /* Ways of the group that the request at
                                  * 'sent' goes to which it was sent on. */
     uint8_t *kept;              /* Payloads of requests that wait, 'mtu' bytes
@@ -133,8 +148,8 @@ extern const struct engine ud_engine;
 
 int ud_check_wqe(const struct qp *, struct swqe *);
 
-/* For the device, whose mutex is held, but for ud_work(). */
-void ud_work(struct device *);
+/* For the device, whose mutex is held, but for ud_wake(). */
+void ud_wake(struct ud *);
 bool ud_run_device(struct device *);
 void ud_add_lane(struct device *, struct lane *, const struct channel *);
 void ud_remove_lane(struct device *, struct lane *);

@@ -4,6 +4,7 @@
 
 h1 to h3 are hosts and servers, and h4 joins later.  "on" stands for ssh, and
 each host has its own programs, as if its package had installed them."""
+import contextlib
 import json
 import os
 import re
@@ -19,6 +20,7 @@ from ends import PROGRAMS, RC, End, Pair, UsesArray
 from large_guest import GIB, LargeGuest
 from played_qemu import Mover
 from played_vm import Vm
+from prometheus import FIRST_MINUTES, LONGEST_WAIT_MINUTES, Prometheus
 from sample_guest import ADDRESS, MAC
 
 SANDBOX = Path(os.environ['PVRDMA_SANDBOX'])
@@ -33,6 +35,12 @@ PLACES = {'any host': ['h4'], 'a server': ['h2'], 'that server': ['h3'],
 PATHS = {'/run/openvswitch': '$OVS_RUNDIR',
          '/etc/openvswitch/pvrdma': '$OVS_DBDIR/pvrdma',
          '/etc/': '$OVS_SYSCONFDIR/'}
+SSH = """host=$2; shift 2
+exec on "$host" env "SSH_CONNECTION=10.1.0.1 1 10.1.0.${host#h} 22" \\
+    sh -c "$*"
+"""
+SYSTEMCTL = """echo "$*" >>"$OVS_RUNDIR/units"
+case $* in disable* | *.timer) ;; *) false ;; esac"""
 
 
 def sh(host, commands):
@@ -112,6 +120,9 @@ class Guest(End):
 
     def __init__(self, name, host, *others):
         super().__init__(name, id_of(host), *others)
+        self.start(host)
+
+    def start(self, host):
         self.host, self.device = host, self.start_device(host)
         self.launch(PROGRAMS / self.program[0], *self.program[1:],
                     self.device.socket, self.address)
@@ -120,6 +131,9 @@ class Guest(End):
     def start_device(self, host):
         return Vm(str(SANDBOX / host / 'bin/pvrdma-vm'), self.name,
                   self.address, None, host=host)
+
+    def check(self):
+        """Pairs check the traffic of a plain guest."""
 
     def move(self):
         self.qemu.paths[1] = self.device.socket
@@ -136,6 +150,7 @@ class Guest(End):
 
 class Database(UsesArray, Guest):
     program = ['vm-nvme', 'multipath']
+    check = UsesArray.check_io
 
 
 class Large(Guest):
@@ -150,14 +165,18 @@ class Large(Guest):
         self.inside = LargeGuest(self.device.socket, n_gibs * GIB)
         self.inside.register_gibs(n_gibs)
 
+    def check(self):
+        self.inside.check()
+
     def move(self):
         self.image = self.inside.move(self.device.socket)
         assert self.image
 
 
 class Site:
-    def __init__(self, is_long):
-        self.is_long = is_long
+    def __init__(self, is_long, array):
+        self.is_long, self.array = is_long, array
+        self.prometheus = None  # While alerts are counted.
         self.hosts, self.vms, self.pairs = list(SERVERS), {}, []
         self.blocks = [(page, *block) for page in (
             'cluster', 'upgrading', 'backup', 'maintenance')
@@ -165,8 +184,7 @@ class Site:
         self.untyped = {block for *_, block in self.blocks}
 
         # The packages' tests have systemd, and the doctor's tests a QEMU.
-        for name, script in (('ssh', 'shift; exec on "$@"'),
-                             ('systemctl', 'test "$1" = disable'),
+        for name, script in (('ssh', SSH), ('systemctl', SYSTEMCTL),
                              ('qemu-system-x86_64', 'false')):
             (SANDBOX / 'bin' / name).write_text(f'#!/bin/sh\n{script}\n')
             (SANDBOX / 'bin' / name).chmod(0o755)
@@ -176,8 +194,10 @@ class Site:
             with open(SANDBOX / host / 'env', 'a') as file:
                 print(f'unset PVRDMA_DB; PATH={SANDBOX}/{host}/bin:$PATH;',
                       f'export OVS_CTL_TIMEOUT={scaled(60)}',
-                      f'OVS_LOGDIR={os.getcwd()}/{host}', file=file)
-            install_anew(host, OLD)
+                      f'OVS_LOGDIR={os.getcwd()}/{host}',
+                      f'PVRDMA_METRICS_FILE={os.getcwd()}/{host}.prom',
+                      file=file)
+            install_anew(host, NEW)
         os.environ['PVRDMA_DB'] = ','.join(
             f'unix:{SANDBOX}/{host}/pvrdma-db.sock' for host in SERVERS)
 
@@ -195,7 +215,22 @@ class Site:
         for old, new in edits:
             assert re.search(old, block), (old, block)
             block = re.sub(old, new, block)
-        return ''.join(sh(host, block) for host in hosts or named)
+        said = ''.join(sh(host, block) for host in hosts or named)
+        self.pass_minutes(1)
+        return said
+
+    def pass_minutes(self, n, hosts=None):
+        if self.prometheus:
+            self.prometheus.scrape(n, hosts or self.hosts)
+
+    @contextlib.contextmanager
+    def without_alerts(self):
+        self.prometheus = Prometheus()
+        self.pass_minutes(FIRST_MINUTES)
+        yield
+        self.pass_minutes(LONGEST_WAIT_MINUTES)
+        self.prometheus.expect()
+        self.prometheus = None
 
     def connect(self, a, b):
         self.pairs += [Pair(a, b, RC, 4096, GAP_MS)
@@ -219,8 +254,8 @@ class Site:
         before = {} if has_ended else self.look()
         wait_for('the traffic', goes_on, pause_s=GAP_MS / 1000)
         if not has_ended:
-            self.vms['db'].check_io()
-            self.vms['large'].inside.check()
+            for vm in self.vms.values():
+                vm.check()
 
     def check(self):
         self.check_traffic()

@@ -3,16 +3,19 @@
 """The procedures of howto/cluster, upgrading, backup and maintenance.
 
 A procedure's docstring is its title.  Site.check() follows each."""
+import functools
 import re
 import shutil
 import time
 
+import first_day
 import nvme_array
 import versions
-from bed import (AGENT, NEW, SANDBOX, SERVERS, Database, Guest, Large, Pod,
-                 failures, holder_of, id_of, install, install_anew, sh)
+from bed import (AGENT, NEW, OLD, SANDBOX, SERVERS, Database, Guest, Large,
+                 Pod, failures, holder_of, id_of, install, install_anew, sh)
 from commands import attempt, ctl, on, stopped, vsctl, wait_for
 from far import kill
+from prometheus import LONGEST_WAIT_MINUTES
 
 ALL = []
 
@@ -20,6 +23,15 @@ ALL = []
 def procedure(function):
     ALL.append(function)
     return function
+
+
+def planned(function):
+    """Such a procedure raises no alert."""
+    @functools.wraps(function)
+    def watched(site):
+        with site.without_alerts():
+            function(site)
+    return procedure(watched)
 
 
 def enable(site, *hosts):
@@ -39,8 +51,32 @@ def await_handover(site, n_losses):
 
 
 @procedure
+def five_commands(site):
+    """the first day takes five commands"""
+    site.vms['db1'] = first_day.type_commands(site)
+    site.vms['db1'].ask('start size=8192 depth=2')
+    wait_for('the status', lambda: '4 of 4 live' in on(
+        'h1', 'pvrdma-ctl', 'status'), pause_s=0.3)
+
+
+def clear(site):
+    for vm in site.vms.values():
+        vm.end_io()
+        vm.kill_guest()
+        vm.device.device.terminate()
+        vm.device.device.wait()
+        for host in SERVERS:
+            sh(host, 'pvrdma-cluster stop')
+    site.vms.clear()
+    site.array.start('array.disk')
+    for host in *SERVERS, 'h4':
+        install_anew(host, OLD)
+
+
+@procedure
 def founding(site):
     """three hosts and servers are set up with keys"""
+    clear(site)
     site.type('cluster', 'keys h1 h2 h3', 'h1')
     enable(site, *SERVERS)
     site.type('cluster', '^pvrdma-ctl host-join', *SERVERS)
@@ -58,7 +94,7 @@ def founding(site):
     site.vms['large'] = Large('large', 'h1', 'h2', 120 if site.is_long else 24)
 
 
-@procedure
+@planned
 def upgrade(site):
     """the last release is upgraded host by host"""
     for host in *SERVERS, 'h4':
@@ -70,6 +106,7 @@ def upgrade(site):
                 vm.device.reload()
         ctl('sync')
         site.check_traffic()
+        site.pass_minutes(LONGEST_WAIT_MINUTES)
         found = attempt('pvrdma-ctl', 'doctor', host=host).stdout
         for step in '/etc/nvme/hostnqn', 'add --end-traffic to scripts':
             # h4 has not joined, so h3 has the cluster's last older agent.
@@ -225,7 +262,7 @@ def clone(site):
     assert 'on a server' in refusal and '{' not in refusal, refusal
 
 
-@procedure
+@planned
 def maintenance(site):
     """a host is taken down for maintenance"""
     def follow(pattern):
@@ -266,6 +303,7 @@ def maintenance(site):
     versions.stop('h1', AGENT)
     sh('h1', 'pvrdma-cluster stop')
     site.check_traffic()
+    site.pass_minutes(LONGEST_WAIT_MINUTES)
     assert 'FAIL' in on('h2', 'pvrdma-ctl', 'doctor', check=False)
     enable(site, 'h1')
     versions.start('h1', AGENT, NEW)
@@ -338,7 +376,6 @@ def accounts(site):
     site.vms['db'].ask('start')
 
     # keys.py and join.py type the first two, and ctl-file.py applies the file.
-    for pattern in ('^h1# .* h3 --switch', '^h1# .* keys ', '--no-keys',
-                    '^pvrdma-definition'):
+    for pattern in '^h1# .* keys ', '--no-keys', '^pvrdma-definition':
         site.read('cluster', pattern)
     assert not site.untyped, site.untyped

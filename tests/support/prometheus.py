@@ -7,12 +7,15 @@ many minutes as the test says."""
 import json
 import re
 import subprocess
+import time
 from pathlib import Path
 
 from commands import on
 
 UTILITIES = Path(__file__).resolve().parents[2] / 'utilities'
 RULES = UTILITIES / 'monitoring/prometheus-rules.yml'
+FIRST_MINUTES = 75              # Rules for counters look so far back.
+LONGEST_WAIT_MINUTES = 20       # Beyond the "for" of each rule.
 
 
 def promtool(*tests):
@@ -78,6 +81,18 @@ class Prometheus:
         """The series of a host that is not named end."""
         self.minutes += [{name: value for host in hosts
                           for name, value in scrape(host).items()}] * minutes
+
+    def scrape_growth(self, minutes, seconds):
+        """The counters go on growing as fast as they do in 'seconds'."""
+        self.scrape(1)
+        before, since = self.minutes.pop(), time.monotonic()
+        time.sleep(seconds)
+        self.scrape(1)
+        after, factor = self.minutes.pop(), 60 / (time.monotonic() - since)
+        self.minutes += [
+            {name: value + n * factor * (value - before.get(name, value))
+             * ('_total{' in name) for name, value in after.items()}
+            for n in range(minutes)]
 
     def values(self, name):
         had = [False] + [name in one for one in self.minutes]

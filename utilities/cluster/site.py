@@ -22,8 +22,14 @@ done
 echo "connection $SSH_CONNECTION"
 [ ! -s cert.pem ] || echo "certificate yes"
 [ ! -S "${OVS_RUNDIR:-/run/openvswitch}/pvrdma-db.sock" ] || echo "server yes"
+for port in "${PVRDMA_SYSFS:-/sys}"/class/infiniband/*/ports/*; do
+    if grep -hs : "$port"/gids/* | grep -qv '^fe80:\\|^[0:]*$'; then
+        echo "adapter ${port##*/infiniband/}"
+    fi
+done
 """
-METRICS = """if [ ! -d /var/lib/prometheus/node-exporter ]; then
+METRICS = """file=/var/lib/prometheus/node-exporter/pvrdma.prom
+if [ ! -d "$(dirname "${PVRDMA_METRICS_FILE:-$file}")" ]; then
     echo 'install prometheus-node-exporter'
 else
     systemctl enable --quiet --now pvrdma-metrics.timer 2>&1 || :
@@ -39,6 +45,7 @@ class Host(NamedTuple):
     caller: str                 # This machine's address, as it has seen it.
     has_keys: bool
     is_server: bool
+    adapters: list[tuple[str, str]]     # Devices and ports with an address.
 
 
 def say(host: Host, text: str) -> None:
@@ -65,7 +72,9 @@ def describe(destination: str) -> Host:
                 or (own if destination else ''),
                 caller if destination else '',
                 bool(keys.find_field('certificate', text)),
-                bool(keys.find_field('server', text)))
+                bool(keys.find_field('server', text)),
+                re.findall(r'(?m)^adapter (\w[\w.-]*)/ports/(\d+)$', text,
+                           re.ASCII))
 
 
 def find_address(host: Host, hosts: list[Host]) -> str:
@@ -114,6 +123,22 @@ def join(host: Host, remote: str) -> None:
     say(host, '\n'.join(re.findall('(?m)^(?:FAIL|Host ).*', text)))
 
 
+def add_member(server: Host, switch: str, host: Host) -> None:
+    """Only a new member gets uplinks, so one that was deleted stays away."""
+    ctl = 'pvrdma-ctl', '--timeout=60', '--format=json'
+    words = ['--', '--may-exist', 'switch-add', switch,
+             '--', '--may-exist', 'switch-add-host', switch, host.system_id]
+    if re.search(r'"changed": *true', run(server, *ctl, '--dry-run', *words)):
+        for device, port in host.adapters:
+            words += ['--', '--may-exist', 'uplink-add', switch,
+                      host.system_id, device]
+            words += [f'port={port}'] * (port != '1')
+        run(server, *ctl, *words)
+        for device, port in host.adapters:
+            say(host, f'Port {port} of {device} is an uplink.')
+    say(host, f'It is a member of {switch}.')
+
+
 def enable(destinations: list[str], switch: str) -> None:
     """A new cluster's servers are the first three hosts, or else the first."""
     hosts = [describe(destination) for destination
@@ -139,10 +164,7 @@ def enable(destinations: list[str], switch: str) -> None:
         try:
             if not host.remote:
                 join(host, remote)
-            run(server, 'pvrdma-ctl', '--timeout=60', '--', '--may-exist',
-                'switch-add', switch, '--', '--may-exist', 'switch-add-host',
-                switch, host.system_id)
-            say(host, f'It is a member of {switch}.')
+            add_member(server, switch, host)
             if problem := keys.run_on(host.destination, METRICS).strip():
                 say(host, f'warning: it writes no metrics yet: {problem}')
         except Error as error:

@@ -143,7 +143,7 @@ test_ud_missing_receive(void)
     REQUIRE(ud_drops_reach(&p.qb->row->rx_drops, drops + 1));
     REQUIRE(!conf_recv(p.qb, 2, p.b->buf, 4096));
     REQUIRE(conf_quiet(p.b, 20));
-    REQUIRE(!atomic_load(&p.b->device->ud->n_waiting));
+    REQUIRE(!atomic_load(&p.b->device->ud->has_due));
 }
 
 /* No more than some bytes wait; all that was sent is accounted for. */

@@ -294,12 +294,13 @@ test_ud_loops(void)
 static void
 test_ud_many_destinations(void)
 {
-    enum { N = UD_MAX_DESTS + 60, N_QPS = 1000 };
+    enum { N = UD_OWN_DESTS + 60, N_QPS = 1000 };
     struct conf_opts opts = conf_default_opts();
     struct ud_pair p;
     struct wc wc;
 
     REQUIRE(ud_open(&p));
+    atomic_fetch_add(&p.a->device->ud->n_dests, UD_MAX_DESTS);  /* Others'. */
     opts.max_send_wr = opts.max_recv_wr = 4;
     opts.max_sge = 1;
     for (int i = 0; i < N_QPS; i++) {
@@ -319,7 +320,8 @@ test_ud_many_destinations(void)
             REQUIRE(!memcmp(p.b->buf + i * 64 + GRH_SIZE, &i, sizeof i));
         }
     }
-    REQUIRE(p.qa->ud->n_dests == UD_MAX_DESTS);
+    REQUIRE(p.qa->ud->n_dests == UD_OWN_DESTS);
+    REQUIRE(p.qa->ud->n_replaced < 5 * 60);
 }
 
 /* A stream of numbered datagrams: none comes twice, and where nothing gets

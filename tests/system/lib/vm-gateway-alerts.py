@@ -16,13 +16,13 @@ from commands import (  # noqa: E402
     appctl, attempt, ctl, on, run_tests, stopped, wait_for)
 from far import restart, stop  # noqa: E402
 from gateway_guest import DISK, GatewayGuest  # noqa: E402
-from prometheus import Prometheus, check_panels, find  # noqa: E402
+from prometheus import (  # noqa: E402
+    FIRST_MINUTES, Prometheus, check_panels, find)
 
 HOSTS = 'h1', 'h2'
 ARRAY = nvme_array.PATHS[2]     # By the uplink fake1.
 CONNECT = 'connect to=' + ARRAY
 SIZE, N = 65536, 64
-FIRST_MINUTES = 75              # Rules for counters look so far back.
 
 
 def connected():
@@ -225,10 +225,6 @@ def test_lost():
 
 
 def test_slow():
-    def waited():
-        return sum(find('h1', 'port_cpu_wait_seconds_total',
-                        f'"{guest.port}"'))
-
     server = Prometheus()
     with connected() as guest:
         guest.run('start op=read size=4096')
@@ -253,13 +249,12 @@ def test_slow():
             os.setpriority(os.PRIO_PROCESS, thread, 19)
         with subprocess.Popen(['taskset', '-c', str(cpu), 'timeout', '60',
                                'sh', '-c', 'while :; do :; done']) as hog:
-            before, since = waited(), time.monotonic()
-            time.sleep(2)
-            share = (waited() - before) / (time.monotonic() - since)
+            server = Prometheus()
+            server.scrape_growth(8, seconds=2)
             wait_for('top', lambda: top(guest.port)['waited_percent'] > 20)
             wait_status(0, f'{guest.port} on h1: the device is starved')
             hog.terminate()
-        assert share > 0.2, share
+        server.expect('DeviceStarved')
 
 
 def test_crash():

@@ -54,8 +54,8 @@ def test_site():
     """The page's first command, with a host that fails, and one more."""
     hosts = 'h1', 'h2', 'h3', 'h4'
     prepare(*hosts)
-    first, second = (line.removeprefix('h1# ').split(maxsplit=1)[1] for line
-                     in howto_blocks('cluster.rst')[0][1].splitlines())
+    first = re.match('h1# pvrdma-cluster (.*)',
+                     howto_blocks('cluster.rst')[0][1])[1]
     cluster(first + ' --no-keys', 'leave --no-keys out', status=2)
     cluster('start h1 --switch dvs0', 'belongs to "enable"', status=2)
     cluster(first + ' h9', 'h9: ', status=1)
@@ -67,19 +67,19 @@ def test_site():
     stop('h2', 'ovs-pvrdmad')
     cluster(first, 'h2: ', 'repeat the command', 'h3: It is a member',
             status=1)
-    ctl('h1', second, '2 alive')
+    ctl('h1', 'status', '2 alive')
     assert not setting('h2', 'pvrdma-remote')
     assert odd in ctl('h1', 'host-list')
 
     certificates = [file_of(h, 'cert.pem').read_text() for h in hosts[:3]]
     restart('h2', 'ovs-pvrdmad', end=lambda *_: None)
     cluster(first)
-    assert ctl('h2', second, '3 alive').count('answers') == 3
+    assert ctl('h2', 'status', '3 alive').count('answers') == 3
     export = ctl('h1', 'export')
     cluster(first)
     assert ctl('h1', 'export') == export
     cluster('enable h1 h4 --switch dvs0')
-    assert ctl('h4', second, '4 alive').count('answers') == 3
+    assert ctl('h4', 'status', '4 alive').count('answers') == 3
     assert all(vsctl('list-br', host=host) == 'dvs0' for host in hosts)
     assert certificates == [file_of(h, 'cert.pem').read_text()
                             for h in hosts[:3]]

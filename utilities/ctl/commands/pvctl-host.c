@@ -185,7 +185,7 @@ list_roce_uplinks(struct table *table, const struct pvrec_host *host)
             bool up = ovs_scan(nodes[i]->value, "up %5d", &mtu);
 
             table_add_row(table);
-            pvctl_cell_string(table, host->name);
+            pvctl_cell_host(table, host->name);
             pvctl_cell_string(table, switch_);
             pvctl_cell_string(table, name);
             pvctl_cell_string(table, ROCE_TYPE);
@@ -219,7 +219,7 @@ cmd_uplink_list(struct ctl_context *ctx)
             continue;
         }
         table_add_row(ctx->table);
-        pvctl_cell_string(ctx->table, u->host);
+        pvctl_cell_host(ctx->table, u->host);
         pvctl_cell_string(ctx->table, u->switch_);
         pvctl_cell_string(ctx->table, u->name);
         pvctl_cell_string(ctx->table, u->device);

@@ -6,6 +6,7 @@
 
 #include <config.h>
 
+#include "common/host-names.h"
 #include "ctl/db/pvctl.h"
 
 #include <stdlib.h>
@@ -239,6 +240,7 @@ graph_host(struct ctl_context *ctx, const struct pvrec_host *host)
 {
     struct pvrec_port_binding *b_target = pvctl_bindings_on(host->name);
     struct pvrec_uplink *u_target = pvctl_uplinks_of(host->name);
+    char *label = host_names_apply(xstrdup(host->name));
     const struct pvrec_port_binding *b;
     const struct pvrec_uplink *u;
     struct ds *out = &ctx->output;
@@ -246,7 +248,8 @@ graph_host(struct ctl_context *ctx, const struct pvrec_host *host)
     ds_put_cstr(out, "    subgraph ");
     put_node(out, "cluster", host->name, "");
     ds_put_cstr(out, " {\n        label=");
-    put_quoted(out, host->name);
+    put_quoted(out, label);
+    free(label);
     ds_put_format(out, ";\n        style=%s;\n        ",
                   pvctl_host_alive(host->name) ? "solid" : "dashed");
     put_node(out, "host", host->name, "");

@@ -340,7 +340,7 @@ add_port_row(struct table *table, const struct pvrec_port *port)
     } else {
         pvctl_cell_string(table, "");
     }
-    pvctl_cell_string(table, holder ? holder->host : "");
+    pvctl_cell_host(table, holder ? holder->host : "");
     pvctl_cell_string(table, !holder ? "unbound" : holder->up ? "up" : "down");
     pvctl_cell_nocopy(table, holder ? gid_list(port, holder->host)
                       : xstrdup(""));

@@ -8,10 +8,13 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "base/text.h"
 #include "bitmap.h"
+#include "common/host-names.h"
 #include "common/value.h"
+#include "ctl/base/pvctl-options.h"
 #include "openvswitch/dynamic-string.h"
 #include "openvswitch/json.h"
 #include "ovsdb-data.h"
@@ -215,6 +218,16 @@ void
 pvctl_cell_string(struct table *table, const char *s)
 {
     pvctl_cell_nocopy(table, xstrdup(s));
+}
+
+/* A person at a terminal gets the hostname, and a script the id. */
+void
+pvctl_cell_host(struct table *table, const char *id)
+{
+    char *text = xstrdup(id);
+    bool is_for_person = isatty(STDOUT_FILENO) && !pvctl_wants_json();
+
+    pvctl_cell_nocopy(table, is_for_person ? host_names_apply(text) : text);
 }
 
 /* Takes over 's'. */

@@ -79,6 +79,7 @@ void pvctl_port_delete(const struct pvrec_port *);
 struct table *pvctl_table_create(const char *const headings[]);
 void pvctl_cell_string(struct table *, const char *);
 void pvctl_cell_integer(struct table *, int64_t);
+void pvctl_cell_host(struct table *, const char *id);
 void pvctl_cell_nocopy(struct table *, char *);
 
 bool pvctl_parse_vlan(struct ctl_context *, const char *, int64_t *vlanp);

@@ -137,6 +137,7 @@ struct port {
     /* Sessions and what they share. */
     struct ovs_list sessions;   /* Contains "struct session"s. */
     size_t n_sessions;
+    size_t n_resolves;          /* Of all of them; see ud/resolve.h. */
     size_t n_vms;               /* Sessions that claim to be a VM. */
     long long int vm_due;       /* One has left, and its successor is awaited
                                  * until then; or 0. */

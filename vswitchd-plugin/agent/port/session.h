@@ -86,8 +86,8 @@ struct session {
     uint32_t n_qps, n_cqs, n_mrs;       /* Leased. */
     struct hmap wishes;         /* Contains "struct wish"es, by QPN. */
     struct ovs_list ends;       /* Contains "struct channel_end"s. */
+    struct hmap resolves_by_qpn;        /* Private to ud/resolve.c. */
     struct hmap resolves;       /* Contains "struct resolve"s... */
-    struct hmap resolves_by_qpn;        /* ...and so does this... */
     struct ovs_list resolve_ages;       /* ...and this, the oldest first... */
     struct ovs_list group_ages; /* ...or this, if they are for groups. */
     struct ovs_list mcast_roles;        /* Contains "struct mcast_role"s. */

@@ -53,6 +53,7 @@
 #define METRICS                                                             \
     METRIC(UP, "up", "1 if the agent answers.")                             \
     METRIC(DRAINED, "host_drained", "1 if this host is drained.")           \
+    METRIC(HOST, "host_info", "This host's id and hostname, as labels.")    \
     METRIC(BUILD, "build_info", "The agent's version, as a label.")         \
     METRIC(CONFIG, "config_loaded",                                         \
            "1 if the agent has read the Open_vSwitch database.")            \
@@ -544,6 +545,21 @@ put_uplink(struct page *page, const struct uplink *uplink)
 }
 
 static void
+put_host_info(struct page *page, const struct ovs_view *view)
+{
+    struct host_config hc;
+
+    if (ovs_view_is_complete(view)) {
+        ovs_view_get_host(view, &hc);
+        ds_clear(&page->labels);
+        add_label(page, "host", hc.name);
+        add_label(page, "hostname", hc.hostname);
+        put(page, M_HOST, 1);
+        host_config_uninit(&hc);
+    }
+}
+
+static void
 put_host(struct page *page, const struct ovs_view *view)
 {
     const struct remote_host *host;
@@ -556,6 +572,7 @@ put_host(struct page *page, const struct ovs_view *view)
     put_missing(page, "ovs-pvrdma-tap", tap_device_get_problem());
     add_label(page, "version", PVRDMA_AGENT_VERSION);
     put(page, M_BUILD, 1);
+    put_host_info(page, view);
     REMOTE_HOST_FOR_EACH (host) {
         int error = data_paths_get_error(host->name);
 

@@ -198,35 +198,32 @@ destinations_of(const struct session *s, uint32_t qpn)
     struct json *array = json_array_create_empty();
     const struct resolve *r;
 
-    HMAP_FOR_EACH_WITH_HASH (r, qpn_node, hash_int(qpn, 0),
-                             &s->resolves_by_qpn) {
-        if (r->qpn == qpn) {
-            const struct channel *c = channel_lookup(r->channel);
-            struct json *json = json_object_create();
+    LIST_FOR_EACH (r, qp_node, resolve_list(s, qpn)) {
+        const struct channel *c = channel_lookup(r->channel);
+        struct json *json = json_object_create();
 
-            put_gid(json, "peer_gid", r->peer_gid);
-            put_int(json, "peer_qpn", r->peer_qpn);
-            if (r->peer_gid[0] == 0xff) {
-                put_int(json, "members", mcast_count(s, r->peer_gid));
-            } else {
-                put_why(json, s, r, c);
-            }
-            json_object_put_string(json, "path",
-                                   r->peer_gid[0] == 0xff ? "group"
-                                   : c ? report_path_name(c)
-                                   : "no-target");
-            if (r->far.host) {
-                json_object_put_string(json, "peer_host", r->far.host);
-            }
-            if (c) {
-                json_object_put_string(json, "peer_port",
-                                       c->native ? "native endpoint"
-                                       : r->far.port ? r->far.port
-                                       : r->port ? r->port->name : "?");
-                put_channel(json, c);
-            }
-            json_array_add(array, json);
+        put_gid(json, "peer_gid", r->peer_gid);
+        put_int(json, "peer_qpn", r->peer_qpn);
+        if (r->peer_gid[0] == 0xff) {
+            put_int(json, "members", mcast_count(s, r->peer_gid));
+        } else {
+            put_why(json, s, r, c);
         }
+        json_object_put_string(json, "path",
+                               r->peer_gid[0] == 0xff ? "group"
+                               : c ? report_path_name(c)
+                               : "no-target");
+        if (r->far.host) {
+            json_object_put_string(json, "peer_host", r->far.host);
+        }
+        if (c) {
+            json_object_put_string(json, "peer_port",
+                                   c->native ? "native endpoint"
+                                   : r->far.port ? r->far.port
+                                   : r->port ? r->port->name : "?");
+            put_channel(json, c);
+        }
+        json_array_add(array, json);
     }
     return array;
 }

@@ -33,6 +33,64 @@ static struct vlog_rate_limit rl = VLOG_RATE_LIMIT_INIT(5, 20);
 
 /* Answers kept. */
 
+/* A QP that has some. */
+struct resolve_qp {
+    struct hmap_node node;      /* In session's 'resolves_by_qpn'. */
+    uint32_t qpn;
+    struct ovs_list resolves;   /* Contains "struct resolve"s. */
+};
+
+static struct resolve_qp *
+find_qp(const struct session *s, uint32_t qpn)
+{
+    struct resolve_qp *qp;
+
+    HMAP_FOR_EACH_WITH_HASH (qp, node, hash_int(qpn, 0), &s->resolves_by_qpn) {
+        if (qp->qpn == qpn) {
+            return qp;
+        }
+    }
+    return NULL;
+}
+
+/* Returns the records of QP 'qpn' of 's', linked by 'qp_node'. */
+const struct ovs_list *
+resolve_list(const struct session *s, uint32_t qpn)
+{
+    static struct ovs_list none = OVS_LIST_INITIALIZER(&none);
+    const struct resolve_qp *qp = find_qp(s, qpn);
+
+    return qp ? &qp->resolves : &none;
+}
+
+static void
+add_to_qp(struct session *s, struct resolve *r)
+{
+    struct resolve_qp *qp = find_qp(s, r->qpn);
+
+    if (!qp) {
+        qp = xmalloc(sizeof *qp);
+        qp->qpn = r->qpn;
+        ovs_list_init(&qp->resolves);
+        hmap_insert(&s->resolves_by_qpn, &qp->node, hash_int(r->qpn, 0));
+    }
+    ovs_list_push_back(&qp->resolves, &r->qp_node);
+    s->port->n_resolves++;
+}
+
+static void
+remove_from_qp(struct session *s, struct resolve *r)
+{
+    struct resolve_qp *qp = find_qp(s, r->qpn);
+
+    s->port->n_resolves--;
+    ovs_list_remove(&r->qp_node);
+    if (ovs_list_is_empty(&qp->resolves)) {
+        hmap_remove(&s->resolves_by_qpn, &qp->node);
+        free(qp);
+    }
+}
+
 static uint32_t
 hash_request(uint32_t qpn, uint32_t peer_qpn, const uint8_t peer_gid[16])
 {
@@ -60,7 +118,7 @@ static void
 resolve_destroy(struct session *s, struct resolve *r)
 {
     hmap_remove(&s->resolves, &r->node);
-    hmap_remove(&s->resolves_by_qpn, &r->qpn_node);
+    remove_from_qp(s, r);
     ovs_list_remove(&r->age_node);
     far_resolve_forget(r);
     free(r->reason);
@@ -104,7 +162,8 @@ keep(struct session *s, const struct port_msg_resolve *msg, uint32_t channel,
     struct resolve *r = lookup(s, msg);
 
     if (!r) {
-        if (hmap_count(&s->resolves) >= RESOLVE_MAX) {
+        if (hmap_count(&s->resolves) >= RESOLVE_OWN
+            && s->port->n_resolves >= RESOLVE_MAX) {
             forget_oldest(s);
         }
         r = xzalloc(sizeof *r);
@@ -117,7 +176,7 @@ keep(struct session *s, const struct port_msg_resolve *msg, uint32_t channel,
         r->gid_index = msg->gid_index;
         hmap_insert(&s->resolves, &r->node,
                     hash_request(r->qpn, r->peer_qpn, r->peer_gid));
-        hmap_insert(&s->resolves_by_qpn, &r->qpn_node, hash_int(r->qpn, 0));
+        add_to_qp(s, r);
     } else {
         ovs_list_remove(&r->age_node);
     }
@@ -408,27 +467,13 @@ resolve_handle(struct session *s, const struct port_msg_hdr *hdr,
 
 /* What is gone. */
 
-static struct resolve *
-find_of_qp(const struct session *s, uint32_t qpn)
-{
-    struct resolve *r;
-
-    HMAP_FOR_EACH_WITH_HASH (r, qpn_node, hash_int(qpn, 0),
-                             &s->resolves_by_qpn) {
-        if (r->qpn == qpn) {
-            return r;
-        }
-    }
-    return NULL;
-}
-
 /* Does any QP of 's' send to the group 'mgid'? */
 static bool
 sends_to(const struct session *s, const uint8_t mgid[16])
 {
     const struct resolve *r;
 
-    HMAP_FOR_EACH (r, node, &s->resolves) {
+    LIST_FOR_EACH (r, age_node, &s->group_ages) {
         if (!memcmp(r->peer_gid, mgid, 16)) {
             return true;
         }
@@ -440,9 +485,11 @@ sends_to(const struct session *s, const uint8_t mgid[16])
 void
 resolve_qp_gone(struct session *s, uint32_t qpn)
 {
-    struct resolve *r;
+    const struct resolve_qp *qp;
 
-    while ((r = find_of_qp(s, qpn))) {
+    while ((qp = find_qp(s, qpn))) {
+        struct resolve *r = CONTAINER_OF(ovs_list_front(&qp->resolves),
+                                         struct resolve, qp_node);
         uint8_t gid[16];
 
         memcpy(gid, r->peer_gid, sizeof gid);

@@ -17,8 +17,9 @@
  * Place: agent/handlers.c brings messages, registry.c asks for a new
  * look, connect.c says what is gone, agent/report/report.c shows.
  *
- * Limits: a session's latest RESOLVE_MAX are kept; an older one works on, but
- * is neither shown nor taken back (its channel may still be revoked).
+ * Limits: a session's latest RESOLVE_OWN are kept, and more while its port has
+ * fewer than RESOLVE_MAX.  An older one works on, but is neither shown nor
+ * taken back (its channel may still be revoked).
  *
  * Trust: whether the target exists is what its own endpoint claims. */
 
@@ -36,13 +37,14 @@ struct channel;
 struct port;
 struct session;
 
-#define RESOLVE_MAX 4096        /* Per session. */
+#define RESOLVE_OWN 4096
+#define RESOLVE_MAX 131072
 
 /* One answer. */
 struct resolve {
     struct hmap_node node;      /* In session's 'resolves', by all that the
-                                 * request said... */
-    struct hmap_node qpn_node;  /* ...and in 'resolves_by_qpn'. */
+                                 * request said. */
+    struct ovs_list qp_node;    /* In its QP's 'resolves'. */
     struct ovs_list age_node;   /* In session's 'resolve_ages', or
                                  * 'group_ages'. */
     uint32_t qpn;               /* The session's. */
@@ -70,6 +72,7 @@ struct resolve {
     long long int deadline;     /* Of the answer. */
 };
 
+const struct ovs_list *resolve_list(const struct session *, uint32_t qpn);
 struct channel *resolve_get_channel(struct session *, const uint8_t gid[16],
                                     struct session *target,
                                     const uint8_t target_gid[16],
