@@ -35,7 +35,7 @@ roce_session_refused(struct device *device, struct channel *channel)
         .reason = "the new agent does not resume the tap",
     };
 
-    channel_set_id(channel, msg.channel);
+    channel_set_id(device, channel, msg.channel);
     channel_handle_revoke(device, &msg);
 }
 

@@ -281,8 +281,7 @@ handle_new_lease(struct device *device, enum port_lease_kind kind,
         lease->row = reply->row;
         lease->ticket = reply->ticket;
         lease->wanted = wanted != 0;
-        list_push_back(&device->leases, &lease->node);
-        quota->granted += reply->count;
+        session_add_lease(device, lease);
     }
     if (!list_is_empty(&device->waiting)) {
         device_kick(device);    /* See control_collect(). */
@@ -341,7 +340,7 @@ handle_leased(void *device_, uintptr_t cookie, int error,
     if (channel && channel->is_tap && error && error != ECONNRESET) {
         roce_session_refused(device, channel);
     } else if (channel) {
-        channel_set_id(channel, reply ? reply->first : 0);
+        channel_set_id(device, channel, reply ? reply->first : 0);
         channel_show_streams(device, channel);
     } else if (lease && error != ECONNRESET) {
         resumed_lease(device, lease, reply);

@@ -116,14 +116,12 @@ shadow_handle_channel(void *device_, const struct port_msg_hca_channel *msg)
         free(channel);
         return;
     }
-    channel->serial = device->next_serial++;
-    channel->id = msg->channel;
     channel->ticket = msg->ticket;
     channel->doorbell = -1;
     channel->n_lanes = 1;
     channel->is_hca = true;
     channel->is_native = msg->native;
-    list_push_back(&device->channels, &channel->node);
+    channel_add(device, channel, msg->channel);
 
     int error = open_lane(device, channel, msg, &sl);
     if (!error) {

@@ -40,9 +40,9 @@
 /* Notes that the agent, a new one, calls 'channel' by 'id'; 0: that it does
  * not know it. */
 void
-channel_set_id(struct channel *channel, uint32_t id)
+channel_set_id(struct device *device, struct channel *channel, uint32_t id)
 {
-    channel->id = id;
+    channel_rename(device, channel, id);
     for (int i = 0; i < PORT_CHANNEL_MAX_LANES; i++) {
         struct lane *lane = channel->lanes[i];
         if (lane) {
@@ -204,8 +204,6 @@ channel_handle_new(void *device_, const struct port_msg_channel *msg,
         }
         return;
     }
-    channel->serial = device->next_serial++;
-    channel->id = msg->channel;
     channel->loop = msg->loop;
     channel->side = msg->side;
     channel->stream = stream;
@@ -215,7 +213,7 @@ channel_handle_new(void *device_, const struct port_msg_channel *msg,
     channel->ticket = msg->ticket;
     channel->doorbell = stream ? -1 : fds[1];
     channel->n_lanes = 1;
-    list_push_back(&device->channels, &channel->node);
+    channel_add(device, channel, msg->channel);
 
     int error = is_tap ? open_tap(device, channel, fds[0], msg->size)
                 : stream ? channel_stream_open(device, channel, fds[0], 0, 0)
@@ -304,7 +302,7 @@ channel_close(struct device *device, struct channel *channel)
     }
     close_watched(device, &channel->doorbell);
     shadow_channel_closed(device, channel);
-    list_remove(&channel->node);
+    channel_remove(device, channel);
     list_push_back(&device->paths->closed_channels, &channel->node);
 }
 
@@ -597,6 +595,24 @@ channel_handle_answer(void *device_, const struct port_msg_answer *msg)
     spin_unlock(&limbo->lock);
 }
 
+/* Fails 'qp', which may be NULL, if it is bound by the channel with 'id'. */
+static void
+revoke_qp(struct qp *qp, uint32_t id)
+{
+    struct lane *lane = qp ? atomic_load(&qp->lane) : NULL;
+
+    if (lane) {
+        spin_lock(&lane->lock);
+        if (qp->bound && lane->channel == id) {
+            marks_read(qp);
+            requester_peer_died(qp, NULL);
+            failure_record(qp, WC_WR_FLUSH_ERR, FAILURE_REVOKED);
+            qp_set_error(qp, NULL);
+        }
+        lane_unlock(lane);
+    }
+}
+
 /* REVOKE: a channel, or one QP's binding, ends. */
 void
 channel_handle_revoke(void *device_, const struct port_msg_revoke *msg)
@@ -612,21 +628,14 @@ channel_handle_revoke(void *device_, const struct port_msg_revoke *msg)
                                sizeof msg->reason))) {
         refusal_report_path(device, msg->reason);
     }
-    for (struct list *node = device->qp_list.next;
-         node != &device->qp_list
-         && !(msg->hdr.flags & PORT_REVOKE_PEER_GONE);
-         node = node->next) {
-        struct qp *qp = LIST_ELEMENT(node, struct qp, device_node);
-        struct lane *lane = atomic_load(&qp->lane);
-        spin_lock(&lane->lock);
-        if (qp->bound && lane->channel == msg->channel
-            && (!msg->qpn || msg->qpn == qp->qpn)) {
-            marks_read(qp);
-            requester_peer_died(qp, NULL);
-            failure_record(qp, WC_WR_FLUSH_ERR, FAILURE_REVOKED);
-            qp_set_error(qp, NULL);
+    if (msg->hdr.flags & PORT_REVOKE_PEER_GONE) {
+        /* QPs fail when they miss their peer. */
+    } else if (msg->qpn) {
+        revoke_qp(id_table_lookup(&device->qps, msg->qpn), msg->channel);
+    } else {
+        LIST_FOR_EACH (struct qp, qp, device_node, &device->qp_list) {
+            revoke_qp(qp, msg->channel);
         }
-        lane_unlock(lane);
     }
     if (channel && !msg->qpn) {
         channel_close(device, channel);

@@ -21,7 +21,7 @@ struct paths {
 };
 
 void paths_init(struct paths *, struct device *);
-void channel_set_id(struct channel *, uint32_t id);
+void channel_set_id(struct device *, struct channel *, uint32_t id);
 void channel_handle_new(void *device, const struct port_msg_channel *,
                         const int fds[2]);
 void channel_handle_bound(void *device, const struct port_msg_bound *);

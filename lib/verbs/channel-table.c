@@ -11,20 +11,63 @@
 #include "verbs/mr.h"
 #include "verbs/qp.h"
 
+static void
+index_channel(struct device *device, struct channel *channel, uint32_t id)
+{
+    channel->id = id;
+    channel->by_id.start = id;
+    channel->by_id.end = (uintptr_t) id + 1;
+    range_tree_insert(&device->channel_ids, &channel->by_id);
+}
+
+/* Gives 'device' the new 'channel', which the agent calls 'id'. */
+void
+channel_add(struct device *device, struct channel *channel, uint32_t id)
+{
+    channel->serial = device->next_serial++;
+    list_push_back(&device->channels, &channel->node);
+    index_channel(device, channel, id);
+}
+
+void
+channel_remove(struct device *device, struct channel *channel)
+{
+    list_remove(&channel->node);
+    range_tree_remove(&device->channel_ids, &channel->by_id);
+}
+
+void
+channel_rename(struct device *device, struct channel *channel, uint32_t id)
+{
+    range_tree_remove(&device->channel_ids, &channel->by_id);
+    index_channel(device, channel, id);
+}
+
+/* A range_visitor that keeps the oldest channel in 'aux'. */
+static bool
+keep_oldest(struct range_node *node, void *aux)
+{
+    struct channel *channel = LIST_ELEMENT(node, struct channel, by_id);
+    struct channel **oldest = aux;
+
+    if (!*oldest || channel->serial < (*oldest)->serial) {
+        *oldest = channel;
+    }
+    return false;
+}
+
 /* Returns the channel that the agent calls 'id', or NULL.  0 is none: many may
  * have that, which it does not know any more. */
 struct channel *
 channel_find(const struct device *device, uint32_t id)
 {
-    if (!id) {
-        return NULL;
+    struct channel *channel = NULL;
+
+    if (id) {
+        range_tree_visit(&device->channel_ids, id, (uintptr_t) id + 1,
+                         keep_oldest, (void *) &channel);
     }
-    LIST_FOR_EACH (struct channel, channel, node, &device->channels) {
-        if (channel->id == id) {
-            return channel;
-        }
-    }
-    return NULL;
+    return channel;
 }
 
 /* Returns the channel with our serial number 'serial', or NULL. */

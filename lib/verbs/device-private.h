@@ -22,6 +22,7 @@
 #include "base/hazard.h"
 #include "base/id-table.h"
 #include "base/list.h"
+#include "base/range-tree.h"
 #include "base/spinlock.h"
 #include "base/wake.h"
 #include "transport/packet.h"
@@ -39,6 +40,8 @@
 /* A range of QP numbers, or a quota, that the agent granted. */
 struct lease {
     struct list node;           /* In device's 'leases'. */
+    struct list open_node;      /* In its quota's 'open', or in no list. */
+    struct range_node qpns;     /* QP: in device's 'qp_leases'. */
     uintptr_t serial;           /* Ours; for RESUME. */
     uint32_t kind;              /* enum port_lease_kind. */
     uint32_t first;             /* QP: first number. */
@@ -56,6 +59,7 @@ struct lease {
 /* What joins us to one other endpoint, or, 'loop', to ourselves. */
 struct channel {
     struct list node;           /* In device's 'channels'. */
+    struct range_node by_id;    /* In its 'channel_ids'. */
     uintptr_t serial;           /* Ours; for RESUME. */
     uint32_t id;                /* Agent's; 0: not known to it (yet). */
     bool loop;
@@ -84,6 +88,7 @@ struct channel {
 
 struct quota {
     uint32_t granted, used;
+    struct list open;           /* Its leases, but for QPs' that are full. */
     uint32_t n_asked;           /* Asked for last. */
     bool asked;                 /* A request is under way. */
     bool scarce;                /* The last one got less than it asked for:
@@ -142,10 +147,12 @@ struct device {
     struct quota quotas[N_LEASE_KINDS];
     struct list waiting;        /* Control operations, for the agent. */
     struct list leases;
+    struct range_tree qp_leases;        /* By their numbers. */
     struct id_table qps;        /* By QPN. */
     struct list qp_list;
     uint32_t n_resuming;        /* Answers to RESUME outstanding. */
     struct list channels;
+    struct range_tree channel_ids;
     uintptr_t next_serial;      /* Of leases and channels. */
     uint32_t n_freed;           /* QP numbers given back, free-running. */
     struct lane **lanes;        /* All there are, [0] is the limbo. */
@@ -241,6 +248,7 @@ int device_new_lane(struct device *, struct lane **);
 void device_retire_lanes(struct device *);
 
 /* session-leases.c */
+void session_add_lease(struct device *, struct lease *);
 void device_put_quota(struct device *, enum port_lease_kind);
 int session_take(struct device *, struct control_op *);
 void session_ask(struct device *, enum port_lease_kind);
@@ -251,6 +259,9 @@ struct counters_row *session_row(struct device *, uint32_t qpn);
 _Atomic uint64_t *session_mark(struct device *, const struct counters_row *);
 
 /* channel-table.c */
+void channel_add(struct device *, struct channel *, uint32_t id);
+void channel_remove(struct device *, struct channel *);
+void channel_rename(struct device *, struct channel *, uint32_t id);
 struct channel *channel_find(const struct device *, uint32_t id);
 struct channel *channel_find_serial(const struct device *, uintptr_t serial);
 void channel_forget_lane(struct lane *);

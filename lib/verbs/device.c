@@ -403,6 +403,9 @@ device_init(struct device *device, const struct engine *const engines[],
     pthread_cond_init(&device->cond, &condattr);
     pthread_condattr_destroy(&condattr);
     list_init(&device->leases);
+    for (size_t i = 0; i < N_LEASE_KINDS; i++) {
+        list_init(&device->quotas[i].open);
+    }
     list_init(&device->waiting);
     list_init(&device->qp_list);
     hazard_list_init(&device->retired);

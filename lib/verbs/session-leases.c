@@ -69,6 +69,20 @@ show_cqs(struct device *device)
     }
 }
 
+/* Takes over 'lease', which the agent has granted. */
+void
+session_add_lease(struct device *device, struct lease *lease)
+{
+    list_push_back(&device->leases, &lease->node);
+    list_push_back(&device->quotas[lease->kind].open, &lease->open_node);
+    device->quotas[lease->kind].granted += lease->count;
+    if (lease->kind == PORT_LEASE_QP) {
+        lease->qpns.start = lease->first;
+        lease->qpns.end = (uintptr_t) lease->first + lease->count;
+        range_tree_insert(&device->qp_leases, &lease->qpns);
+    }
+}
+
 /* Gives 'lease', of which nothing is in use, back to the agent. */
 static void
 release_lease(struct device *device, struct lease *lease)
@@ -83,7 +97,11 @@ release_lease(struct device *device, struct lease *lease)
         session_sent(device);
         device->quotas[lease->kind].granted -= lease->count;
     }
+    if (lease->kind == PORT_LEASE_QP) {
+        range_tree_remove(&device->qp_leases, &lease->qpns);
+    }
     list_remove(&lease->node);
+    list_remove(&lease->open_node);
     free(lease);
 }
 
@@ -107,8 +125,8 @@ release_idle(struct device *device, enum port_lease_kind kind)
     if (!is_at_peace(device) || quota->granted <= quota->used + keep) {
         return;
     }
-    LIST_FOR_EACH (struct lease, lease, node, &device->leases) {
-        if (lease->kind == kind && !lease->used
+    LIST_FOR_EACH (struct lease, lease, open_node, &quota->open) {
+        if (!lease->used
             && (lease->lost
                 || lease->count <= quota->granted - quota->used)) {
             release_lease(device, lease);
@@ -137,16 +155,28 @@ device_put_quota(struct device *device, enum port_lease_kind kind)
     pthread_mutex_unlock(&device->mutex);
 }
 
+/* A range_visitor that keeps the oldest lease in 'aux'. */
+static bool
+keep_oldest(struct range_node *node, void *aux)
+{
+    struct lease *lease = LIST_ELEMENT(node, struct lease, qpns);
+    struct lease **oldest = aux;
+
+    if (!*oldest || lease->serial < (*oldest)->serial) {
+        *oldest = lease;
+    }
+    return false;
+}
+
+/* A lease that was lost may overlap a later one. */
 static struct lease *
 find_qp_lease(const struct device *device, uint32_t qpn)
 {
-    LIST_FOR_EACH (struct lease, lease, node, &device->leases) {
-        if (lease->kind == PORT_LEASE_QP
-            && qpn - lease->first < lease->count) {
-            return lease;
-        }
-    }
-    return NULL;
+    struct lease *lease = NULL;
+
+    range_tree_visit(&device->qp_leases, qpn, (uintptr_t) qpn + 1, keep_oldest,
+                     (void *) &lease);
+    return lease;
 }
 
 /* Takes 'qpn' of 'lease' if it is free. */
@@ -160,7 +190,9 @@ take_qpn_of(struct device *device, struct lease *lease, uint32_t qpn)
         return false;
     }
     lease->bitmap[i / 64] |= bit;
-    lease->used++;
+    if (++lease->used == lease->count) {
+        list_remove(&lease->open_node);
+    }
     device->quotas[PORT_LEASE_QP].used++;
     return true;
 }
@@ -184,12 +216,11 @@ take_any_qpn(struct device *device, uint32_t *qpnp)
     struct lease *best = NULL;
     uint32_t best_i = 0, longest = 0;
 
-    for (struct list *node = device->leases.next;
-         node != &device->leases && longest != UINT32_MAX;
-         node = node->next) {
-        struct lease *lease = LIST_ELEMENT(node, struct lease, node);
-        if (lease->kind != PORT_LEASE_QP || lease->lost
-            || lease->used == lease->count) {
+    LIST_FOR_EACH (struct lease, lease, open_node,
+                   &device->quotas[PORT_LEASE_QP].open) {
+        if (longest == UINT32_MAX) {
+            break;
+        } else if (lease->lost) {
             continue;
         }
         for (uint32_t i = 0; i < lease->count && longest != UINT32_MAX; i++) {
@@ -221,7 +252,10 @@ session_put_qpn(struct device *device, uint32_t qpn)
         uint32_t i = qpn - lease->first;
         lease->bitmap[i / 64] &= ~(UINT64_C(1) << (i % 64));
         lease->freed[i] = ++device->n_freed;
-        lease->used--;
+        if (lease->used-- == lease->count) {
+            list_push_back(&device->quotas[PORT_LEASE_QP].open,
+                           &lease->open_node);
+        }
         device->quotas[PORT_LEASE_QP].used--;
         if (lease->wanted && !lease->used && is_at_peace(device)) {
             /* Its numbers may go elsewhere, see export.h. */
