@@ -655,6 +655,14 @@ tests_verbs_mistakes_LDADD = -libverbs -lpthread
 noinst_PROGRAMS += tests/verbs-strict
 tests_verbs_strict_SOURCES = tests/programs/verbs-strict.c $(tour_ends)
 tests_verbs_strict_LDADD = -libverbs
+noinst_PROGRAMS += tests/verbs-errno
+tests_verbs_errno_SOURCES = \
+	tests/programs/errno/rows.h \
+	tests/programs/errno/libc.c \
+	tests/programs/errno/rdma-cm.c \
+	tests/programs/errno/verbs.c \
+	$(tour_ends)
+tests_verbs_errno_LDADD = -lrdmacm -libverbs
 tests_verbs_tools_SOURCES = tests/programs/verbs-tools.c $(tour_ends)
 tests_verbs_tools_LDADD = -libverbs -lpthread
 

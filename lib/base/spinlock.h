@@ -19,6 +19,7 @@
  *
  * Annotated for clang's thread-safety analysis. */
 
+#include <errno.h>
 #include <sched.h>
 #include <stdatomic.h>
 #include <stdbool.h>
@@ -159,8 +160,11 @@ spin_wait(struct spinlock *lock) PV_TRY(lock) PV_NO_ANALYSIS
 static inline void
 spin_nap(void)
 {
+    int saved_errno = errno;
+
     /* Not by the C library's call, in which a thread can be cancelled. */
     syscall(SYS_nanosleep, &(struct timespec) { .tv_nsec = 20000 }, NULL);
+    errno = saved_errno;
 }
 
 /* Waits in the 'round'th round, from 1, of a loop that waits for another

@@ -173,6 +173,13 @@ gids(void)
 }
 
 static void
+nobody(void)
+{
+    mine.ah_attr.grh.dgid.raw[9] ^= 0x55;
+    printf("%s", strerror(qp_raise(a.qp, mine, IBV_QPS_INIT, IBV_QPS_RTR)));
+}
+
+static void
 mtus(void)
 {
     struct ibv_port_attr port;
@@ -262,7 +269,8 @@ run(const char *name)
 #define CASE(NAME) { #NAME, NAME }
     static const struct tour_stop cases[] = {
         CASE(slots), CASE(buffers), CASE(fields), CASE(keys), CASE(rnr),
-        CASE(gids), CASE(mtus), CASE(depth), CASE(memlock), CASE(arming),
+        CASE(gids), CASE(nobody), CASE(mtus), CASE(depth), CASE(memlock),
+        CASE(arming),
         CASE(rc), CASE(uc), CASE(ud), { NULL, NULL },
     };
     struct ibv_device **devices = ibv_get_device_list(NULL);

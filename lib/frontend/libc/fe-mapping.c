@@ -151,6 +151,8 @@ interposed_shmdt(const void *base)
     int (*next)(const void *) = NEXT(shmdt);
 
     if (watch_is_in_use()) {
+        FE_KEEP_ERRNO;
+
         mappings_visit((uintptr_t) base, (uintptr_t) base + 1, MAPPINGS_MAPS,
                        report_segment, (void *) base);
     }
@@ -167,11 +169,13 @@ interposed_ioctl(int fd, unsigned long request, ...)
     void *argument = va_arg(args, void *);
     va_end(args);
 
+    int saved_errno = errno;
     int result = (int) CALL_NEXT(ioctl, fd, request, argument);
     if (result && (uint32_t) request == UFFDIO_REGISTER && errno == EBUSY) {
         const struct uffdio_range *range = argument;
 
         if (watch_yield(range->start, range->start + range->len)) {
+            errno = saved_errno;
             return (int) CALL_NEXT(ioctl, fd, request, argument);
         }
         errno = EBUSY;

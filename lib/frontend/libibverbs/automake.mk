@@ -21,6 +21,8 @@ libpvrdma_frontend_la_SOURCES = \
 	lib/frontend/libibverbs/fe-device.c \
 	lib/frontend/libibverbs/fe-dlopen.c \
 	lib/frontend/libibverbs/fe-domain.c \
+	lib/frontend/libibverbs/fe-errno.c \
+	lib/frontend/libibverbs/fe-errno.h \
 	lib/frontend/libibverbs/fe-explain.c \
 	lib/frontend/libibverbs/fe-fork.c \
 	lib/frontend/libibverbs/fe-mr.c \

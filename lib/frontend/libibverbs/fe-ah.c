@@ -51,6 +51,7 @@ create_core(struct fe_ah *ah, struct ibv_pd *pd,
 FE_EXPORT struct ibv_ah *
 ibv_create_ah(struct ibv_pd *pd, struct ibv_ah_attr *attr)
 {
+    FE_VERB;
     struct fe_ah *ah;
     int error;
 
@@ -83,6 +84,7 @@ ibv_create_ah(struct ibv_pd *pd, struct ibv_ah_attr *attr)
 FE_EXPORT int
 ibv_destroy_ah(struct ibv_ah *ibv)
 {
+    FE_VERB;
     struct fe_ah *ah;
     int error;
 
@@ -175,6 +177,8 @@ ibv_init_ah_from_wc(struct ibv_context *context, uint8_t port_num,
                     struct ibv_wc *wc, struct ibv_grh *grh,
                     struct ibv_ah_attr *attr)
 {
+    FE_VERB;
+
     return (fe_is_ours(context)
             ? init_from_wc(context, port_num, wc, grh, attr)
             : REAL_CALL(ibv_init_ah_from_wc, fe_minus_one(EOPNOTSUPP),
@@ -185,6 +189,7 @@ FE_EXPORT struct ibv_ah *
 ibv_create_ah_from_wc(struct ibv_pd *pd, struct ibv_wc *wc,
                       struct ibv_grh *grh, uint8_t port_num)
 {
+    FE_VERB;
     struct ibv_ah_attr attr;
 
     if (!fe_is_ours(pd->context)) {
@@ -231,6 +236,8 @@ ibv_resolve_eth_l2_from_gid(struct ibv_context *context,
                             struct ibv_ah_attr *attr,
                             uint8_t mac[ETHERNET_LL_SIZE], uint16_t *vid)
 {
+    FE_VERB;
+
     if (!fe_is_ours(context)) {
         return REAL_CALL(ibv_resolve_eth_l2_from_gid, EOPNOTSUPP, context,
                          attr, mac, vid);
@@ -271,6 +278,8 @@ finish_mcast(const struct ibv_qp *ibv, int error, const char *cause)
 FE_EXPORT int
 ibv_attach_mcast(struct ibv_qp *ibv, const union ibv_gid *gid, uint16_t lid)
 {
+    FE_VERB;
+
     return (fe_is_ours(ibv->context)
             ? finish_mcast(ibv, mcast_attach(fe_qp(ibv)->core, gid->raw),
                            "attaching needs a UD QP and a multicast GID")
@@ -280,6 +289,8 @@ ibv_attach_mcast(struct ibv_qp *ibv, const union ibv_gid *gid, uint16_t lid)
 FE_EXPORT int
 ibv_detach_mcast(struct ibv_qp *ibv, const union ibv_gid *gid, uint16_t lid)
 {
+    FE_VERB;
+
     return (fe_is_ours(ibv->context)
             ? finish_mcast(ibv, mcast_detach(fe_qp(ibv)->core, gid->raw),
                            "it is not attached to the group that it leaves")

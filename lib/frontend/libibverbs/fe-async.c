@@ -119,6 +119,7 @@ FE_EXPORT int
 ibv_get_async_event(struct ibv_context *context,
                     struct ibv_async_event *event)
 {
+    FE_VERB;
     struct fe_context *fc;
     struct fe_source *source;
     struct list *node;
@@ -171,6 +172,8 @@ acknowledge(const struct device *device, pthread_mutex_t *mutex,
 FE_EXPORT void
 ibv_ack_async_event(struct ibv_async_event *event)
 {
+    FE_VERB;
+
     switch (event->event_type) {
     case IBV_EVENT_CQ_ERR: {
         struct ibv_cq *cq = event->element.cq;

@@ -52,6 +52,8 @@ fe_buf(struct ibv_buf *ibv)
 FE_EXPORT void *
 ibv_alloc_buf(struct ibv_pd *pd, size_t size, struct ibv_buf **bufp)
 {
+    FE_VERB;
+
     if (!fe_is_ours(pd->context)) {
         return REAL_CALL(ibv_alloc_buf, fe_null(EOPNOTSUPP), pd, size, bufp);
     }
@@ -73,6 +75,7 @@ ibv_alloc_buf(struct ibv_pd *pd, size_t size, struct ibv_buf **bufp)
 FE_EXPORT void
 ibv_free_buf(struct ibv_buf *ibv)
 {
+    FE_VERB;
     struct fe_buf *buf = fe_buf(ibv);
 
     if (buf) {
@@ -86,6 +89,7 @@ ibv_free_buf(struct ibv_buf *ibv)
 FE_EXPORT int
 ibv_export_buf_dmabuf_fd(struct ibv_buf *ibv)
 {
+    FE_VERB;
     const struct fe_buf *buf = fe_buf(ibv);
 
     return buf ? fe_minus_one(fe_explain_lack(buf->pd->context, "dma-bufs"))
@@ -127,6 +131,8 @@ register_ex(struct ibv_pd *pd, const struct mr_init_attr *attr)
 FE_EXPORT struct ibv_mr *
 ibv_reg_mr_ex(struct ibv_pd *pd, struct ibv_mr_init_attr *attr)
 {
+    FE_VERB;
+
     return fe_is_ours(pd->context)
            ? register_ex(pd, (const struct mr_init_attr *) attr)
            : REAL_CALL(ibv_reg_mr_ex, fe_null(EOPNOTSUPP), pd, attr);
@@ -136,6 +142,7 @@ FE_EXPORT struct ibv_mr *
 ibv_reg_buf_mr(struct ibv_pd *pd, struct ibv_buf *buf, void *addr,
                size_t length, int access)
 {
+    FE_VERB;
     const struct mr_init_attr attr = {
         .length = length, .access = access, .comp_mask = HAS_ADDR | HAS_BUF,
         .addr = addr, .buf = buf,

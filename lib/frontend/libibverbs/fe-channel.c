@@ -20,6 +20,7 @@
 FE_EXPORT struct ibv_comp_channel *
 ibv_create_comp_channel(struct ibv_context *context)
 {
+    FE_VERB;
     struct fe_channel *channel;
     int error;
 
@@ -53,6 +54,7 @@ ibv_create_comp_channel(struct ibv_context *context)
 FE_EXPORT int
 ibv_destroy_comp_channel(struct ibv_comp_channel *ibv)
 {
+    FE_VERB;
     struct ibv_context *context = ibv->context;
     struct fe_channel *channel;
     bool in_use;
@@ -155,6 +157,7 @@ FE_EXPORT int
 ibv_get_cq_event(struct ibv_comp_channel *ibv, struct ibv_cq **cqp,
                  void **cq_contextp)
 {
+    FE_VERB;
     struct fe_signals signals = { .blocked = false };
     struct fe_channel *channel;
     struct list *node;
@@ -192,6 +195,8 @@ ibv_get_cq_event(struct ibv_comp_channel *ibv, struct ibv_cq **cqp,
 FE_EXPORT void
 ibv_ack_cq_events(struct ibv_cq *cq, unsigned int n)
 {
+    FE_VERB;
+
     if (!fe_is_ours(cq->context)) {
         REAL_CALL(ibv_ack_cq_events, (void) 0, cq, n);
         return;

@@ -92,6 +92,7 @@ set_ops(struct verbs_context *verbs)
 {
     struct ibv_context_ops *ops = &verbs->context.ops;
 
+    fe_errno_init();
     *ops = *fe_get_queue_ops();
     ops->_compat_query_device = ibv_query_device;
     ops->_compat_query_port = ibv_query_port;
@@ -117,6 +118,7 @@ set_ops(struct verbs_context *verbs)
 FE_EXPORT struct ibv_context *
 ibv_open_device(struct ibv_device *ibv)
 {
+    FE_VERB;
     struct fe_device *device;
     struct fe_context *fc;
     struct ibv_context *context;
@@ -220,6 +222,7 @@ abandon_one(struct fe_context *fc, enum fe_kind kind)
 FE_EXPORT int
 ibv_close_device(struct ibv_context *context)
 {
+    FE_VERB;
     struct fe_context *fc;
 
     if (!fe_is_ours(context)) {

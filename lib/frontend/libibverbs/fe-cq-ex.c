@@ -28,6 +28,7 @@ fe_cq_from_ex(struct ibv_cq_ex *ex)
 static inline int
 take_next(struct ibv_cq_ex *ex)
 {
+    FE_KEEP_ERRNO_FAST;
     struct fe_cq *cq = fe_cq_from_ex(ex);
     struct wc *wc = (struct wc *) &cq->current;
 
@@ -100,6 +101,7 @@ finish_tested(struct ibv_cq_ex *ex, int error)
 static int
 start_poll_tested(struct ibv_cq_ex *ex, struct ibv_poll_cq_attr *attr)
 {
+    FE_KEEP_ERRNO_FAST;
     int error = tested_begin_poll();
 
     return error ? error : finish_tested(ex, start_poll_locked(ex, attr));
@@ -108,6 +110,8 @@ start_poll_tested(struct ibv_cq_ex *ex, struct ibv_poll_cq_attr *attr)
 static int
 next_poll_tested(struct ibv_cq_ex *ex)
 {
+    FE_KEEP_ERRNO_FAST;
+
     return finish_tested(ex, next_poll(ex));
 }
 
@@ -198,6 +202,7 @@ check_attr(const struct ibv_context *context,
 struct ibv_cq_ex *
 fe_cq_ex_create(struct ibv_context *context, struct ibv_cq_init_attr_ex *attr)
 {
+    FE_VERB;
     uint32_t flags = attr->comp_mask & IBV_CQ_INIT_ATTR_MASK_FLAGS
                      ? attr->flags : 0;
     struct fe_cq *cq;

@@ -121,6 +121,7 @@ FE_EXPORT struct ibv_cq *
 ibv_create_cq(struct ibv_context *context, int cqe, void *cq_context,
               struct ibv_comp_channel *channel, int comp_vector)
 {
+    FE_VERB;
     struct fe_cq *cq;
     int error;
 
@@ -136,6 +137,7 @@ ibv_create_cq(struct ibv_context *context, int cqe, void *cq_context,
 FE_EXPORT int
 ibv_resize_cq(struct ibv_cq *ibv, int cqe)
 {
+    FE_VERB;
     struct fe_context *fc;
     int error;
 
@@ -160,6 +162,7 @@ ibv_resize_cq(struct ibv_cq *ibv, int cqe)
 FE_EXPORT int
 ibv_destroy_cq(struct ibv_cq *ibv)
 {
+    FE_VERB;
     struct fe_cq *cq;
     int error;
 
@@ -204,12 +207,16 @@ ibv_destroy_cq(struct ibv_cq *ibv)
 int
 fe_cq_poll(struct ibv_cq *ibv, int n, struct ibv_wc *wc)
 {
+    FE_KEEP_ERRNO_FAST;
+
     return cq_poll(fe_cq(ibv)->core, n, (struct wc *) wc);
 }
 
 int
 fe_cq_arm(struct ibv_cq *ibv, int solicited_only)
 {
+    FE_KEEP_ERRNO_FAST;
+
     return cq_arm(fe_cq(ibv)->core, solicited_only != 0);
 }
 

@@ -109,6 +109,7 @@ next_dir(char **listp)
 static void
 init_devices(void)
 {
+    FE_KEEP_ERRNO;
     char *copy = port_list_get();       /* Stays: devices point into it. */
     struct fe_device *array;
     unsigned int number = 0;
@@ -268,6 +269,7 @@ fe_device_get_attr(struct fe_device *device, struct device_attr *attr)
 FE_EXPORT __be64
 ibv_get_device_guid(struct ibv_device *ibv)
 {
+    FE_VERB;
     struct fe_device *device;
     struct device_attr attr;
     uint64_t guid;
@@ -310,5 +312,7 @@ ibv_fork_init(void)
 FE_EXPORT enum ibv_fork_status
 ibv_is_fork_initialized(void)
 {
+    FE_KEEP_ERRNO;
+
     return REAL_CALL(ibv_is_fork_initialized, IBV_FORK_UNNEEDED);
 }

@@ -132,6 +132,8 @@ search_path(const void *address)
 static void *__attribute__((noinline))
 open_for(const void *caller, const char *file, int mode)
 {
+    FE_KEEP_ERRNO;
+
     if (!is_libibverbs(file)) {
         return NULL;
     }

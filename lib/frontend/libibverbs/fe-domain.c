@@ -14,6 +14,7 @@
 FE_EXPORT struct ibv_pd *
 ibv_alloc_pd(struct ibv_context *context)
 {
+    FE_VERB;
     struct fe_context *fc;
     struct fe_pd *pd;
     struct pd *core;
@@ -66,6 +67,7 @@ dealloc_parent_domain(struct fe_pd *pd)
 FE_EXPORT int
 ibv_dealloc_pd(struct ibv_pd *ibv)
 {
+    FE_VERB;
     struct fe_pd *pd;
     int error;
 
@@ -105,6 +107,7 @@ ibv_dealloc_pd(struct ibv_pd *ibv)
 struct ibv_td *
 fe_td_alloc(struct ibv_context *context, struct ibv_td_init_attr *attr)
 {
+    FE_VERB;
     struct fe_td *td;
 
     if (attr->comp_mask) {
@@ -123,6 +126,7 @@ fe_td_alloc(struct ibv_context *context, struct ibv_td_init_attr *attr)
 int
 fe_td_dealloc(struct ibv_td *ibv)
 {
+    FE_VERB;
     struct fe_td *td = FE_CONTAINER(ibv, struct fe_td, ibv);
 
     if (atomic_load_explicit(&td->n_users, memory_order_relaxed)) {
@@ -139,6 +143,7 @@ struct ibv_pd *
 fe_parent_domain_alloc(struct ibv_context *context,
                        struct ibv_parent_domain_init_attr *attr)
 {
+    FE_VERB;
     struct fe_pd *pd, *parent;
 
     if (attr->comp_mask

@@ -152,6 +152,8 @@ reg_mr(struct ibv_pd *pd, void *addr, size_t length, uint64_t iova,
 FE_EXPORT struct ibv_mr *
 ibv_reg_mr(struct ibv_pd *pd, void *addr, size_t length, int access)
 {
+    FE_VERB;
+
     if (!fe_is_ours(pd->context)) {
         return REAL_CALL(ibv_reg_mr, fe_null(ENOSYS), pd, addr, length,
                          access);
@@ -163,6 +165,8 @@ FE_EXPORT struct ibv_mr *
 ibv_reg_mr_iova(struct ibv_pd *pd, void *addr, size_t length, uint64_t iova,
                 int access)
 {
+    FE_VERB;
+
     if (!fe_is_ours(pd->context)) {
         return REAL_CALL(ibv_reg_mr_iova, fe_null(ENOSYS), pd, addr, length,
                          iova, access);
@@ -174,6 +178,8 @@ FE_EXPORT struct ibv_mr *
 ibv_reg_mr_iova2(struct ibv_pd *pd, void *addr, size_t length, uint64_t iova,
                  unsigned int access)
 {
+    FE_VERB;
+
     if (!fe_is_ours(pd->context)) {
         return REAL_CALL(ibv_reg_mr_iova2, fe_null(ENOSYS), pd, addr, length,
                          iova, access);
@@ -248,16 +254,18 @@ FE_EXPORT int
 ibv_rereg_mr(struct ibv_mr *ibv, int flags, struct ibv_pd *pd, void *addr,
              size_t length, int access)
 {
+    FE_VERB;
     int error;
 
     if (!fe_is_ours(ibv->context)) {
-        errno = ENOSYS;
-        return REAL_CALL(ibv_rereg_mr, IBV_REREG_MR_ERR_INPUT, ibv, flags, pd,
-                         addr, length, access);
+        return REAL_CALL(ibv_rereg_mr,
+                         (fe_error(ENOSYS), IBV_REREG_MR_ERR_INPUT), ibv,
+                         flags, pd, addr, length, access);
     }
     if (!rereg_is_valid(ibv, flags, pd, addr, length)) {
-        errno = fe_explain(ibv->context, EINVAL, "ibv_rereg_mr: the flags are "
-                           "0 or unknown, or their PD or memory is missing");
+        fe_error(fe_explain(ibv->context, EINVAL, "ibv_rereg_mr: the flags "
+                            "are 0 or unknown, or their PD or memory is "
+                            "missing"));
         return IBV_REREG_MR_ERR_INPUT;
     }
     error = rereg_mr(fe_mr(ibv), flags, pd, addr, length, access);
@@ -267,6 +275,7 @@ ibv_rereg_mr(struct ibv_mr *ibv, int flags, struct ibv_pd *pd, void *addr,
 FE_EXPORT int
 ibv_dereg_mr(struct ibv_mr *ibv)
 {
+    FE_VERB;
     struct fe_mr *mr;
     int error;
 

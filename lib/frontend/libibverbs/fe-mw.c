@@ -28,6 +28,7 @@ _Static_assert((int) MW_TYPE_1 == IBV_MW_TYPE_1
 struct ibv_mw *
 fe_mw_alloc(struct ibv_pd *pd, enum ibv_mw_type type)
 {
+    FE_VERB;
     struct fe_mw *mw;
     int error;
 
@@ -63,6 +64,7 @@ fe_mw_alloc(struct ibv_pd *pd, enum ibv_mw_type type)
 int
 fe_mw_dealloc(struct ibv_mw *ibv)
 {
+    FE_VERB;
     struct fe_mw *mw = fe_mw(ibv);
     int error;
 
@@ -137,6 +139,7 @@ int
 fe_mw_bind(struct ibv_qp *ibv, struct ibv_mw *mw, struct ibv_mw_bind *bind)
     PV_NO_ANALYSIS
 {
+    FE_VERB;
     struct fe_qp *qp = fe_qp(ibv);
     uint32_t rkey = ibv_inc_rkey(mw->rkey);
     int error;

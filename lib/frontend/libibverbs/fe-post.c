@@ -191,6 +191,8 @@ post_plain(const struct fe_qp *qp, struct qp *core,
 static PV_NOINLINE int
 post_list(struct fe_qp *qp, struct ibv_send_wr *wr, struct ibv_send_wr **badp)
 {
+    FE_KEEP_ERRNO_FAST;
+
     for (; wr; wr = wr->next) {
         int error = post_plain(qp, qp->core, wr, wr->num_sge, wr->send_flags)
                     ? 0 : post_send(qp, wr);
@@ -209,12 +211,31 @@ static PV_NOINLINE int
 lock_and_post_sends(struct fe_qp *qp, struct ibv_send_wr *wr,
                     struct ibv_send_wr **badp)
 {
+    FE_KEEP_ERRNO_FAST;
+
     hazard_announce(qp);
     fe_qp_build_lock(qp);
     qp_lock(qp->core);
     int error = post_list(qp, wr, badp);
     fe_qp_build_unlock(qp);
     return error;
+}
+
+/* Sends what was posted to 'core', and releases its lane. */
+static PV_NOINLINE int
+send_posted(struct qp *core) PV_NO_ANALYSIS
+{
+    FE_KEEP_ERRNO_FAST;
+
+    return qp_unlock(core);
+}
+
+static PV_NOINLINE int
+finish_refused(struct qp *core)
+{
+    FE_KEEP_ERRNO_FAST;
+
+    return express_refused(core);
 }
 
 /* ibv_post_send() with 'lane' held, which was that of 'core' a moment ago.
@@ -231,7 +252,7 @@ post_locked(struct fe_qp *qp, struct ibv_send_wr *wr,
     return PV_LIKELY(wr && !wr->next && wr->num_sge == 1)
            && PV_LIKELY(wr->send_flags < IBV_SEND_INLINE)
            && post_plain(qp, core, wr, 1, wr->send_flags % IBV_SEND_INLINE)
-           ? qp_unlock(core) : post_list(qp, wr, badp);
+           ? send_posted(core) : post_list(qp, wr, badp);
 }
 
 /* ibv_post_send(). */
@@ -259,7 +280,7 @@ fe_post_send(struct ibv_qp *ibv, struct ibv_send_wr *wr,
         spin_unlock(&lane->lock);       /* No register was kept for it. */
         return 0;
     case EXPRESS_REFUSED:
-        return express_refused(core);
+        return finish_refused(core);
     case EXPRESS_OTHER:
         break;
     }
@@ -308,6 +329,8 @@ static PV_NOINLINE int
 finish_post_recv(struct ibv_qp *ibv, struct ibv_recv_wr *wr,
                  struct ibv_recv_wr **badp, bool locked) PV_NO_ANALYSIS
 {
+    FE_KEEP_ERRNO_FAST;
+
     hazard_announce(ibv);
     struct qp *core = fe_qp(ibv)->core;
     int error = EINVAL;
@@ -358,6 +381,8 @@ int
 fe_post_srq_recv(struct ibv_srq *ibv, struct ibv_recv_wr *wr,
                  struct ibv_recv_wr **badp)
 {
+    FE_KEEP_ERRNO_FAST;
+
     if (PV_UNLIKELY(!hazard_try_announce(ibv))) {
         hazard_announce(ibv);
     }

@@ -159,6 +159,7 @@ explain_modify(const struct ibv_qp *ibv, int mask, int error,
 FE_EXPORT int
 ibv_modify_qp(struct ibv_qp *ibv, struct ibv_qp_attr *attr, int mask)
 {
+    FE_VERB;
     struct qp_attr core_attr;
     struct fe_qp *qp;
     int error;
@@ -189,6 +190,7 @@ ibv_modify_qp(struct ibv_qp *ibv, struct ibv_qp_attr *attr, int mask)
                                               core_attr.sgid_index, &port);
         error = checks_gids(qp->device, &port, core_attr.sgid_index,
                             core_attr.dgid);
+        error = error ? error : checks_peer(qp->core->device, core_attr.dgid);
     }
     if (error) {
         return fe_error(error);
@@ -215,6 +217,7 @@ FE_EXPORT int
 ibv_query_qp(struct ibv_qp *ibv, struct ibv_qp_attr *attr, int mask,
              struct ibv_qp_init_attr *init)
 {
+    FE_VERB;
     struct qp_attr core_attr;
     struct fe_qp *qp;
 

@@ -41,6 +41,7 @@ fail(struct fe_qp *qp, int error, const char *cause)
 static void
 wr_start(struct ibv_qp_ex *ex) PV_NO_ANALYSIS
 {
+    FE_KEEP_ERRNO_FAST;
     struct fe_qp *qp = fe_qp_from_ex(ex);
 
     if (!hazard_try_announce(qp)) {
@@ -91,6 +92,7 @@ commit(struct fe_qp *qp)
 static int
 wr_complete(struct ibv_qp_ex *ex) PV_NO_ANALYSIS
 {
+    FE_KEEP_ERRNO_FAST;
     struct fe_qp *qp = fe_qp_from_ex(ex);
     int error;
 
@@ -128,6 +130,7 @@ wr_start_tested(struct ibv_qp_ex *ex)
 static int
 wr_complete_tested(struct ibv_qp_ex *ex) PV_NO_ANALYSIS
 {
+    FE_KEEP_ERRNO_FAST;
     struct fe_qp *qp = fe_qp_from_ex(ex);
 
     hazard_announce(qp);

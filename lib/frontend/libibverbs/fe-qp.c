@@ -166,6 +166,7 @@ create_qp(struct ibv_pd *pd, struct ibv_qp_init_attr *init,
 FE_EXPORT struct ibv_qp *
 ibv_create_qp(struct ibv_pd *pd, struct ibv_qp_init_attr *init)
 {
+    FE_VERB;
     struct fe_qp *qp;
     int error;
 
@@ -181,6 +182,7 @@ struct ibv_qp *
 fe_qp_ex_create(struct ibv_context *context,
                 struct ibv_qp_init_attr_ex *init_ex)
 {
+    FE_VERB;
     uint32_t mask = init_ex->comp_mask;
     struct ibv_qp_init_attr init;
     struct fe_qp *qp;
@@ -235,6 +237,7 @@ ibv_qp_to_qp_ex(struct ibv_qp *ibv)
 FE_EXPORT int
 ibv_destroy_qp(struct ibv_qp *ibv)
 {
+    FE_VERB;
     struct fe_qp *qp;
     int error;
 

@@ -121,6 +121,7 @@ fe_query_device(struct ibv_context *context,
                 const struct ibv_query_device_ex_input *input,
                 struct ibv_device_attr_ex *ibv, size_t size)
 {
+    FE_VERB;
     struct ibv_device_attr_ex all;
     struct device_attr attr;
 
@@ -150,6 +151,8 @@ fe_query_device(struct ibv_context *context,
 int
 fe_query_rt_values(struct ibv_context *context, struct ibv_values_ex *values)
 {
+    FE_VERB;
+
     (void) context;
     values->comp_mask &= IBV_VALUES_MASK_RAW_CLOCK;
     if (values->comp_mask) {
@@ -162,6 +165,8 @@ fe_query_rt_values(struct ibv_context *context, struct ibv_values_ex *values)
 FE_EXPORT int
 ibv_query_device(struct ibv_context *context, struct ibv_device_attr *ibv)
 {
+    FE_VERB;
+
     if (!fe_is_ours(context)) {
         return REAL_CALL(ibv_query_device, ENOSYS, context, ibv);
     }
@@ -209,6 +214,7 @@ int
 fe_query_port(struct ibv_context *context, uint8_t port_num,
               struct ibv_port_attr *ibv, size_t size)
 {
+    FE_VERB;
     struct device_attr attr;
     struct ibv_port_attr all;
 
@@ -232,6 +238,8 @@ FE_EXPORT int
 ibv_query_port(struct ibv_context *context, uint8_t port_num,
                struct _compat_ibv_port_attr *ibv)
 {
+    FE_VERB;
+
     if (!fe_is_ours(context)) {
         return REAL_CALL(ibv_query_port, ENOSYS, context, port_num, ibv);
     }
@@ -245,6 +253,8 @@ FE_EXPORT int
 ibv_query_port_speed(struct ibv_context *context, uint32_t port_num,
                      uint64_t *speed)
 {
+    FE_VERB;
+
     if (!fe_is_ours(context)) {
         return REAL_CALL(ibv_query_port_speed, EOPNOTSUPP, context, port_num,
                          speed);
@@ -302,6 +312,7 @@ FE_EXPORT int
 ibv_query_gid(struct ibv_context *context, uint8_t port_num, int index,
               union ibv_gid *ibv)
 {
+    FE_VERB;
     struct device_gid gid;
     int error;
 
@@ -322,6 +333,7 @@ FE_EXPORT int
 ibv_query_gid_type(struct ibv_context *context, uint8_t port_num,
                    unsigned int index, int *type)
 {
+    FE_VERB;
     struct device_gid gid;
     int error;
 
@@ -372,6 +384,8 @@ _ibv_query_gid_ex(struct ibv_context *context, uint32_t port_num,
                   uint32_t index, struct ibv_gid_entry *entry,
                   uint32_t flags, size_t entry_size)
 {
+    FE_VERB;
+
     if (!fe_is_ours(context)) {
         return REAL_CALL(_ibv_query_gid_ex, ENOSYS, context, port_num, index,
                          entry, flags, entry_size);
@@ -389,6 +403,8 @@ _ibv_query_gid_table(struct ibv_context *context,
                      struct ibv_gid_entry *entries, size_t max_entries,
                      uint32_t flags, size_t entry_size)
 {
+    FE_VERB;
+
     ssize_t n = 0;
 
     if (!fe_is_ours(context)) {
@@ -424,6 +440,8 @@ FE_EXPORT int
 ibv_query_pkey(struct ibv_context *context, uint8_t port_num, int index,
                __be16 *pkey)
 {
+    FE_VERB;
+
     if (!fe_is_ours(context)) {
         return REAL_CALL(ibv_query_pkey, fe_minus_one(ENOSYS), context,
                          port_num, index, pkey);
@@ -440,6 +458,8 @@ FE_EXPORT int
 ibv_get_pkey_index(struct ibv_context *context, uint8_t port_num,
                    __be16 pkey)
 {
+    FE_VERB;
+
     if (!fe_is_ours(context)) {
         return REAL_CALL(ibv_get_pkey_index, fe_minus_one(ENOSYS), context,
                          port_num, pkey);

@@ -16,8 +16,8 @@
 static int
 create_core(struct fe_srq *srq, struct ibv_pd *pd, struct ibv_srq_attr *attr)
 {
-    int error = srq_create(fe_pd(pd)->core, attr->max_wr, attr->max_sge, srq,
-                           &srq->core);
+    int error = srq_create(fe_pd(pd)->core, attr->max_wr,
+                           attr->max_sge ? attr->max_sge : 1, srq, &srq->core);
 
     if (!error) {
         attr->max_wr = srq->core->rq.wq.max_wr;
@@ -32,6 +32,7 @@ create_core(struct fe_srq *srq, struct ibv_pd *pd, struct ibv_srq_attr *attr)
 FE_EXPORT struct ibv_srq *
 ibv_create_srq(struct ibv_pd *pd, struct ibv_srq_init_attr *init)
 {
+    FE_VERB;
     struct fe_srq *srq;
     int error;
 
@@ -73,6 +74,7 @@ struct ibv_srq *
 fe_srq_ex_create(struct ibv_context *context,
                  struct ibv_srq_init_attr_ex *init)
 {
+    FE_VERB;
     uint32_t mask = init->comp_mask;
 
     if (mask & ~(unsigned int) (IBV_SRQ_INIT_ATTR_TYPE | IBV_SRQ_INIT_ATTR_PD)
@@ -91,6 +93,7 @@ fe_srq_ex_create(struct ibv_context *context,
 FE_EXPORT int
 ibv_modify_srq(struct ibv_srq *srq, struct ibv_srq_attr *attr, int mask)
 {
+    FE_VERB;
     int error = 0;
 
     hazard_announce(srq);
@@ -116,6 +119,7 @@ ibv_modify_srq(struct ibv_srq *srq, struct ibv_srq_attr *attr, int mask)
 FE_EXPORT int
 ibv_query_srq(struct ibv_srq *srq, struct ibv_srq_attr *attr)
 {
+    FE_VERB;
     struct srq *core;
 
     hazard_announce(srq);
@@ -137,6 +141,7 @@ ibv_query_srq(struct ibv_srq *srq, struct ibv_srq_attr *attr)
 FE_EXPORT int
 ibv_destroy_srq(struct ibv_srq *ibv)
 {
+    FE_VERB;
     struct fe_srq *srq;
     int error;
 

@@ -63,6 +63,7 @@ static int
 post_send(struct ibv_qp *ibv, struct ibv_send_wr *wr,
           struct ibv_send_wr **badp)
 {
+    FE_KEEP_ERRNO_FAST;
     struct fe_qp *qp = fe_qp(ibv);
 
     hazard_announce(qp);
@@ -89,6 +90,7 @@ post_send(struct ibv_qp *ibv, struct ibv_send_wr *wr,
 static int
 post_recv(struct ibv_qp *qp, struct ibv_recv_wr *wr, struct ibv_recv_wr **badp)
 {
+    FE_KEEP_ERRNO_FAST;
     int error = inject_call("ibv_post_recv");
 
     hazard_announce(qp);
@@ -103,6 +105,7 @@ static int
 post_srq_recv(struct ibv_srq *srq, struct ibv_recv_wr *wr,
               struct ibv_recv_wr **badp)
 {
+    FE_KEEP_ERRNO_FAST;
     int error = inject_call("ibv_post_srq_recv");
 
     if (error) {
@@ -169,6 +172,7 @@ tested_take_completion(struct ibv_cq *cq, struct ibv_wc *wc)
 static int
 poll_cq(struct ibv_cq *cq, int max, struct ibv_wc *wcs)
 {
+    FE_KEEP_ERRNO_FAST;
     int error = tested_begin_poll();
     int n = error ? -error : fe_cq_poll(cq, max, wcs);
 
@@ -181,6 +185,7 @@ poll_cq(struct ibv_cq *cq, int max, struct ibv_wc *wcs)
 static int
 arm_cq(struct ibv_cq *cq, int solicited_only)
 {
+    FE_KEEP_ERRNO_FAST;
     int error = inject_named_call("ibv_req_notify_cq");
 
     error = error ? error : fe_cq_arm(cq, solicited_only);

@@ -97,13 +97,13 @@ ibv_unimport_dm(struct ibv_dm *dm)
 }
 
 /* Enhanced connection establishment: options between NICs of one vendor.
- * librdmacm tries them for each connection, so a refusal gets no debug line.
- */
+ * librdmacm tries them for each connection, so a refusal gets no debug line,
+ * and leaves errno alone. */
 FE_EXPORT int
 ibv_set_ece(struct ibv_qp *qp, struct ibv_ece *ece)
 {
     return (fe_is_ours(qp->context)
-            ? fe_error(EOPNOTSUPP)
+            ? EOPNOTSUPP
             : REAL_CALL(ibv_set_ece, EOPNOTSUPP, qp, ece));
 }
 
@@ -114,7 +114,7 @@ ibv_query_ece(struct ibv_qp *qp, struct ibv_ece *ece)
         return REAL_CALL(ibv_query_ece, EOPNOTSUPP, qp, ece);
     }
     memset(ece, 0, sizeof *ece);
-    return fe_error(EOPNOTSUPP);
+    return EOPNOTSUPP;
 }
 
 /* No promise: only the last bytes of a message are last. */

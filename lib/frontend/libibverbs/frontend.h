@@ -43,7 +43,8 @@
  *
  * Errors: as in libibverbs, functions that return a pointer return NULL and
  * set errno; others return a positive errno value (and set errno too, since
- * programs print it), but where a comment says "-1 and errno".
+ * programs print it), but where a comment says "-1 and errno".  A call
+ * that succeeds leaves errno alone: see fe-errno.h.
  *
  * Thread-safety: as in libibverbs: everything, but nothing may be done with
  * an object once its destruction began.
@@ -70,6 +71,7 @@
 #include "base/spinlock.h"
 #include "evqueue.h"
 #include "fe-tested.h"
+#include "frontend/libibverbs/fe-errno.h"
 #include "verbs/ah.h"
 #include "verbs/cq.h"
 #include "verbs/device.h"
@@ -322,32 +324,6 @@ fe_cond_wait(pthread_cond_t *cond, pthread_mutex_t *mutex)
     pthread_setcancelstate(PTHREAD_CANCEL_DISABLE, &old);
     pthread_cond_wait(cond, mutex);
     pthread_setcancelstate(old, NULL);
-}
-
-/* Sets errno for a function that returns NULL. */
-static inline void *
-fe_null(int error)
-{
-    errno = error;
-    return NULL;
-}
-
-/* Sets errno for a function that returns an errno value. */
-static inline int
-fe_error(int error)
-{
-    if (error) {
-        errno = error;
-    }
-    return error;
-}
-
-/* Sets errno for a function that returns -1. */
-static inline int
-fe_minus_one(int error)
-{
-    errno = error;
-    return -1;
 }
 
 /* fe-device.c */

@@ -34,6 +34,7 @@ find(void *handle, const struct real_function *f)
 static void
 resolve(void)
 {
+    FE_KEEP_ERRNO;
     void *handle = RTLD_NEXT;
     size_t i;
 

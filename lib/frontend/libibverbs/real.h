@@ -132,6 +132,7 @@ void *real_dlopen(const char *file, int mode);  /* See fe-dlopen.c. */
 /* Calls the real NAME with the further arguments.  Its value is that of
  * MISSING if there is no such function. */
 #define REAL_CALL(NAME, MISSING, ...) \
-    (real_get()->NAME ? real_get()->NAME(__VA_ARGS__) : (MISSING))
+    (fe_errno_counts = true, \
+     real_get()->NAME ? real_get()->NAME(__VA_ARGS__) : (MISSING))
 
 #endif /* lib/frontend/libibverbs/real.h */

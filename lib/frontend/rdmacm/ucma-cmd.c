@@ -5,6 +5,7 @@
 /* Commands, as <rdma/rdma_user_cm.h> has them: a header, a structure, and in
  * most a pointer to where the answer is to be stored. */
 
+#include "frontend/libibverbs/fe-errno.h"
 #include "frontend/testing/inject.h"
 #include "ucma.h"
 
@@ -688,6 +689,7 @@ inject_command(uint32_t command)
 ssize_t
 ucma_write(struct ucma_channel *channel, const void *data, size_t size)
 {
+    FE_VERB;
     union {
         uint8_t bytes[UCMA_MAX_COMMAND];
         uint64_t align;
@@ -695,17 +697,14 @@ ucma_write(struct ucma_channel *channel, const void *data, size_t size)
     struct rdma_ucm_cmd_hdr hdr;
 
     if (size < sizeof hdr) {
-        errno = EINVAL;
-        return -1;
+        return fe_minus_one(EINVAL);
     }
     memcpy(&hdr, data, sizeof hdr);
     if (hdr.cmd >= sizeof commands / sizeof commands[0]
         || hdr.in > size - sizeof hdr || hdr.in < commands[hdr.cmd].min_in) {
-        errno = EINVAL;
-        return -1;
+        return fe_minus_one(EINVAL);
     } else if (!commands[hdr.cmd].run) {
-        errno = ENOSYS;
-        return -1;
+        return fe_minus_one(ENOSYS);
     }
     /* An older librdmacm knows less of it, a newer one more. */
     size_t in = hdr.in < commands[hdr.cmd].size ? hdr.in
@@ -728,8 +727,7 @@ ucma_write(struct ucma_channel *channel, const void *data, size_t size)
     ucma_unlock();
     pthread_setcancelstate(call.cancel_state, NULL);
     if (error) {
-        errno = error;
-        return -1;
+        return fe_minus_one(error);
     }
     return size;
 }

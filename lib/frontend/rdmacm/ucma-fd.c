@@ -80,6 +80,7 @@ look_up(int fd)
 bool
 ucma_channel_has_fd(const struct ucma_channel *channel)
 {
+    FE_KEEP_ERRNO;
     struct stat st;
 
     return !syscall(SYS_fstat, channel->fd, &st)
@@ -104,6 +105,7 @@ ucma_channel_put(struct ucma_channel *channel)
 static void
 destroy(struct ucma_channel *channel, int fd)
 {
+    FE_KEEP_ERRNO;
     struct ucma_channel *expected = channel;
 
     if (atomic_compare_exchange_strong(&channels[fd], &expected, NULL)) {
@@ -204,6 +206,7 @@ ucma_is_path(const char *path)
 int
 ucma_open(int flags)
 {
+    FE_VERB;
     int fd = socket(AF_UNIX, SOCK_DGRAM
                              | (flags & O_CLOEXEC ? SOCK_CLOEXEC : 0)
                              | (flags & O_NONBLOCK ? SOCK_NONBLOCK : 0), 0);
@@ -216,8 +219,7 @@ ucma_open(int flags)
         if (fd >= 0) {
             real_close(fd);
         }
-        errno = error;
-        return -1;
+        return fe_minus_one(error);
     }
     ucma_find_channel(fd);      /* Ends one that was closed unseen. */
     atomic_store(&channels[fd], channel);
@@ -263,6 +265,7 @@ close(int fd)
 static dev_t
 get_rdev(void)
 {
+    FE_KEEP_ERRNO;
     unsigned int numbers[2];
     struct stat real;
 

@@ -10,6 +10,7 @@
 
 #include "base/complain.h"
 #include "base/fnv.h"
+#include "endpoint/cm.h"
 #include "frontend/libibverbs/frontend.h"
 #include "frontend/testing/board.h"
 #include "verbs/device-private.h"
@@ -88,6 +89,19 @@ checks_gids(const struct device *device, const struct device_attr *port,
             "choose an sgid_index of the same family", is_ipv4(dgid) ? 4 : 6,
             sgid_index);
     return EINVAL;
+}
+
+/* Returns ETIMEDOUT, as the kernel does when no neighbour answers, if nobody
+ * has 'dgid'. */
+int
+checks_peer(struct device *device, const uint8_t dgid[16])
+{
+    if (!strict_has(STRICT_GIDS) || cm_look_up(device, dgid) != ENOENT) {
+        return 0;
+    }
+    explain(device, "check gids: no port has dgid; connect to a GID that the "
+            "peer has queried");
+    return ETIMEDOUT;
 }
 
 /* --- What the two ends of a connection must agree on ---

@@ -23,6 +23,7 @@ int checks_pin(size_t length);
 void checks_count_pinned(size_t added, size_t removed);
 int checks_gids(const struct device *, const struct device_attr *,
                 uint32_t sgid_index, const uint8_t dgid[16]);
+int checks_peer(struct device *, const uint8_t dgid[16]);
 void checks_publish_qp(struct fe_qp *);
 void checks_withdraw_qp(struct fe_qp *);
 void checks_request(const struct fe_qp *, uint32_t index);

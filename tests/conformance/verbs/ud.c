@@ -11,6 +11,7 @@
 #include "conformance/verbs/ud.h"
 #include "ud/ud.h"
 #include "verbs/ah.h"
+#include "verbs/device-private.h"
 #include "verbs/srq.h"
 #include "wire/chan-msg.h"
 #include "wire/counters.h"
