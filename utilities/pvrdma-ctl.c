@@ -53,7 +53,7 @@
 
 VLOG_DEFINE_THIS_MODULE(pvrdma_ctl);
 
-static struct ovsdb_idl *the_idl;       /* For pvrdma_ctl_exit(). */
+static struct ovsdb_idl *the_idl;       /* It lasts until the exit. */
 static struct ovsdb_idl_txn *the_txn;
 static bool has_changed;                /* Or would have, in a dry run. */
 
@@ -90,8 +90,7 @@ pvrdma_ctl_exit(int status)
         ovsdb_idl_txn_abort(the_txn);
         ovsdb_idl_txn_destroy(the_txn);
     }
-    ovsdb_idl_destroy(the_idl);
-    exit(status);
+    exit(status);               /* Freeing the rows would only take time. */
 }
 
 static const char *local_db;    /* The database, unless the switch has it
@@ -627,8 +626,6 @@ run_all(const char *args, struct ctl_command *commands, size_t n)
         "the commands have run and their output is complete, but the last "
         "checks need more time; raise --timeout"));
     rehearse_run(idl);
-    ovsdb_idl_destroy(idl);
-    the_idl = NULL;
 }
 
 static char *

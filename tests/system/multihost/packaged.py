@@ -4,7 +4,9 @@
 
 usage: packaged.py TEST...
 """
+import os
 import re
+import subprocess
 import sys
 
 sys.dont_write_bytecode = True
@@ -34,6 +36,15 @@ def type_command(command):
     ctl('sync')
 
 
+def at_terminal(*command):
+    """Returns the output of 'command', which must fit a terminal's buffer."""
+    ours, theirs = os.openpty()
+    subprocess.run(command, stdout=theirs, check=True, timeout=60)
+    os.close(theirs)
+    with open(ours, 'rb', buffering=0) as terminal:
+        return terminal.read(4096).decode()
+
+
 def test_hostnames():
     assert 'not a valid' in attempt('ovs-appctl', 'pvrdma/show',
                                     host='h1').stderr
@@ -45,6 +56,14 @@ def test_hostnames():
     assert not done.returncode and done.stderr.count(IDS['h2']) == 1, done
     assert 'mlx5_0' in ctl('uplink-list h2')
     assert 'mlx5_0' not in ctl('uplink-list h1')
+
+    # People see hostnames, and scripts ids.
+    for listing in 'port-list', 'uplink-list':
+        seen = at_terminal('pvrdma-ctl', listing)
+        assert re.search(r'\bh[12]\b', seen), seen
+        assert not any(each in seen for each in IDS.values()), seen
+        assert any(each in ctl(listing) for each in IDS.values())
+    assert re.search(r'label="(host )?h1', ctl('graph')), ctl('graph')
     for command, value in ('host-drain', 'true'), ('host-undrain', 'false'):
         assert ctl(f'{command} h2 -- get Host {IDS["h2"]} drain').split() \
             == [value]

@@ -72,7 +72,7 @@ define_get_switch(struct ctl_context *ctx, const char *name)
     if (!pvctl_check_switch(ctx, name)) {
         return NULL;
     }
-    const struct pvrec_switch *sw = pvctl_switch_find(ctx, name);
+    const struct pvrec_switch *sw = pvctl_switch_find(name);
 
     pvctl_global(ctx);          /* Agents know the database by its UUID. */
     pvctl_take_over_switch(sw);
@@ -90,7 +90,7 @@ define_parse_target(struct ctl_context *ctx, const char **switchp,
     const char *first = ctx->argv[1];
     const char *slash = strchr(first, '/');
 
-    if (slash && !pvctl_switch_find(ctx, first)) {
+    if (slash && !pvctl_switch_find(first)) {
         free(switch_);
         *switchp = switch_ = xmemdup0(first, slash - first);
         *namep = slash + 1;
@@ -192,15 +192,11 @@ define_delete_switch(struct ctl_context *ctx, const char *name)
     const struct pvrec_uplink_definition *uplink;
     const struct pvrec_port_group *group;
 
-    PVREC_PORT_GROUP_FOR_EACH_SAFE (group, ctx->idl) {
-        if (!strcmp(group->switch_, name)) {
-            pvrec_port_group_delete(group);
-        }
+    PVCTL_FOR_EACH_GROUP_OF (group, name) {
+        pvrec_port_group_delete(group);
     }
-    PVREC_UPLINK_DEFINITION_FOR_EACH_SAFE (uplink, ctx->idl) {
-        if (!strcmp(uplink->switch_, name)) {
-            pvrec_uplink_definition_delete(uplink);
-        }
+    PVCTL_FOR_EACH_UPLINK_OF (uplink, name) {
+        pvrec_uplink_definition_delete(uplink);
     }
 }
 

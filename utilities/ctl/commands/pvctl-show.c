@@ -183,21 +183,17 @@ cmd_show(struct ctl_context *ctx)
     PVREC_SWITCH_FOR_EACH (sw, ctx->idl) {
         escape_format(&ctx->output, "switch %s\n", sw->name);
         outcome_show_switch(ctx, sw);
-        PVREC_PORT_FOR_EACH_BYINDEX (port, pvctl_indexes.port) {
-            if (!strcmp(port->switch_, sw->name)) {
-                show_port(ctx, port);
-                outcome_show_port(ctx, sw, port);
-            }
+        PVCTL_FOR_EACH_PORT_OF (port, sw->name) {
+            show_port(ctx, port);
+            outcome_show_port(ctx, sw, port);
         }
-        PVREC_NATIVE_ENDPOINT_FOR_EACH (native, ctx->idl) {
-            if (!strcmp(native->switch_, sw->name)) {
-                escape_format(&ctx->output,
-                              "    native %s, vlan %"PRId64"%s%s%s\n",
-                              native->gid, native->vlan,
-                              native->protocol ? ", protocol nvme" : "",
-                              native->description[0] ? ": " : "",
-                              native->description);
-            }
+        PVCTL_FOR_EACH_NATIVE_OF (native, sw->name) {
+            escape_format(&ctx->output,
+                          "    native %s, vlan %"PRId64"%s%s%s\n",
+                          native->gid, native->vlan,
+                          native->protocol ? ", protocol nvme" : "",
+                          native->description[0] ? ": " : "",
+                          native->description);
         }
     }
     PVREC_HOST_FOR_EACH_BYINDEX (host, pvctl_indexes.host) {

@@ -98,7 +98,7 @@ static void
 cmd_switch_add(struct ctl_context *ctx)
 {
     const char *name = ctx->argv[1];
-    const struct pvrec_switch *sw = pvctl_switch_find(ctx, name);
+    const struct pvrec_switch *sw = pvctl_switch_find(name);
 
     if (!sw) {
         sw = pvctl_switch_insert(ctx, name);
@@ -114,7 +114,7 @@ static void
 cmd_switch_set(struct ctl_context *ctx)
 {
     if (pvctl_check_switch(ctx, ctx->argv[1])) {
-        set_switch(ctx, pvctl_switch_find(ctx, ctx->argv[1]));
+        set_switch(ctx, pvctl_switch_find(ctx->argv[1]));
     }
 }
 
@@ -174,21 +174,17 @@ live_binding(struct ctl_context *ctx, const char *switch_, const char *port)
 static void
 delete_switch_rows(struct ctl_context *ctx, const char *name)
 {
-    const struct pvrec_native_endpoint *native, *next_native;
-    const struct pvrec_port *port, *next_port;
+    const struct pvrec_native_endpoint *native;
+    const struct pvrec_port *port;
     const struct pvrec_translation *t, *next_t;
     const struct pvrec_live_path *l, *next_l;
     const struct pvrec_uplink *uplink, *next_uplink;
 
-    PVREC_PORT_FOR_EACH_SAFE (port, next_port, ctx->idl) {
-        if (!strcmp(port->switch_, name)) {
-            pvctl_port_delete(port);
-        }
+    PVCTL_FOR_EACH_PORT_OF (port, name) {
+        pvctl_port_delete(port);
     }
-    PVREC_NATIVE_ENDPOINT_FOR_EACH_SAFE (native, next_native, ctx->idl) {
-        if (!strcmp(native->switch_, name)) {
-            pvrec_native_endpoint_delete(native);
-        }
+    PVCTL_FOR_EACH_NATIVE_OF (native, name) {
+        pvrec_native_endpoint_delete(native);
     }
     PVREC_UPLINK_FOR_EACH_SAFE (uplink, next_uplink, ctx->idl) {
         if (!strcmp(uplink->switch_, name)) {
@@ -211,7 +207,7 @@ static void
 cmd_switch_del(struct ctl_context *ctx)
 {
     const char *name = ctx->argv[1];
-    const struct pvrec_switch *sw = pvctl_switch_find(ctx, name);
+    const struct pvrec_switch *sw = pvctl_switch_find(name);
     const char *host;
 
     if (!sw) {
@@ -252,17 +248,15 @@ cmd_switch_list(struct ctl_context *ctx)
         const struct pvrec_port *port;
         size_t n_ports = 0, n_up = 0, n_natives = 0;
 
-        PVREC_PORT_FOR_EACH (port, ctx->idl) {
-            if (!strcmp(port->switch_, sw->name)) {
-                const struct pvrec_port_binding *holder
-                    = pvctl_port_holder(port);
+        PVCTL_FOR_EACH_PORT_OF (port, sw->name) {
+            const struct pvrec_port_binding *holder
+                = pvctl_port_holder(port);
 
-                n_ports++;
-                n_up += holder && holder->up;
-            }
+            n_ports++;
+            n_up += holder && holder->up;
         }
-        PVREC_NATIVE_ENDPOINT_FOR_EACH (native, ctx->idl) {
-            n_natives += !strcmp(native->switch_, sw->name);
+        PVCTL_FOR_EACH_NATIVE_OF (native, sw->name) {
+            n_natives++;
         }
         table_add_row(ctx->table);
         pvctl_cell_string(ctx->table, sw->name);
@@ -410,8 +404,8 @@ native_find(struct ctl_context *ctx, const char *switch_, int64_t vlan,
 {
     const struct pvrec_native_endpoint *native;
 
-    PVREC_NATIVE_ENDPOINT_FOR_EACH (native, ctx->idl) {
-        if (!strcmp(native->switch_, switch_) && native->vlan == vlan
+    PVCTL_FOR_EACH_NATIVE_OF (native, switch_) {
+        if (native->vlan == vlan
             && !strcmp(native->gid, gid)) {
             return native;
         }

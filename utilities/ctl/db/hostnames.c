@@ -32,15 +32,13 @@ hostnames_read(const struct ovsdb_idl *idl)
     }
 }
 
+/* Does a definition use 'name' as the id of a host? */
 static bool
-is_id(const struct ovsdb_idl *idl, const char *name)
+is_defined_id(const struct ovsdb_idl *idl, const char *name)
 {
     const struct pvrec_uplink_definition *uplink;
     const struct pvrec_switch *sw;
 
-    if (pvctl_host_find(name)) {
-        return true;
-    }
     PVREC_SWITCH_FOR_EACH (sw, idl) {
         if (pvctl_is_member(sw, name)) {
             return true;
@@ -92,7 +90,7 @@ find_by_hostname(const struct ovsdb_idl *idl, const char *name,
     const struct pvrec_host *row, *found = NULL;
 
     *bestp = FIT_NONE;
-    if (!host_names_is_hostname(name) || is_id(idl, name)) {
+    if (!host_names_is_hostname(name) || pvctl_host_find(name)) {
         return NULL;
     }
     PVREC_HOST_FOR_EACH (row, idl) {
@@ -102,6 +100,10 @@ find_by_hostname(const struct ovsdb_idl *idl, const char *name,
             found = fit > *bestp ? row : NULL;
             *bestp = fit;
         }
+    }
+    if (*bestp != FIT_NONE && is_defined_id(idl, name)) {
+        *bestp = FIT_NONE;
+        return NULL;
     }
     return found;
 }

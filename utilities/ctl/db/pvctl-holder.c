@@ -29,8 +29,6 @@ pvctl_port_follows_vm(const struct pvrec_port *port)
 bool
 pvctl_port_allows(const struct pvrec_port *port, const char *host)
 {
-    const struct pvrec_switch *sw = NULL;
-
     if (nullable_string_is_equal(port->requested_host, host)) {
         return true;
     }
@@ -39,11 +37,11 @@ pvctl_port_allows(const struct pvrec_port *port, const char *host)
             return true;
         }
     }
-    PVREC_SWITCH_FOR_EACH (sw, port->header_.table->idl) {
-        if (!strcmp(sw->name, port->switch_) && sw->n_hosts
-            && !sw->created_by[0] && !pvctl_is_member(sw, host)) {
-            return false;
-        }
+
+    const struct pvrec_switch *sw = pvctl_switch_find(port->switch_);
+    if (sw && sw->n_hosts && !sw->created_by[0]
+        && !pvctl_is_member(sw, host)) {
+        return false;
     }
     return claims_lists_host(port->hosts, port->n_hosts, host);
 }

@@ -33,6 +33,14 @@ create_indexes(struct ovsdb_idl *idl,
 
     if (table == &pvrec_table_host && !indexes->host) {
         indexes->host = ovsdb_idl_index_create1(idl, &pvrec_host_col_name);
+    } else if (table == &pvrec_table_switch && !indexes->switch_) {
+        indexes->switch_ = ovsdb_idl_index_create1(idl,
+                                                   &pvrec_switch_col_name);
+    } else if (table == &pvrec_table_native_endpoint
+               && !indexes->native_endpoint) {
+        indexes->native_endpoint = ovsdb_idl_index_create2(
+            idl, &pvrec_native_endpoint_col_switch_,
+            &pvrec_native_endpoint_col_gid);
     } else if (table == &pvrec_table_host_private && !indexes->host_private) {
         indexes->host_private = ovsdb_idl_index_create1(
             idl, &pvrec_host_private_col_host);
@@ -59,6 +67,9 @@ create_indexes(struct ovsdb_idl *idl,
         indexes->uplink_definition = ovsdb_idl_index_create2(
             idl, &pvrec_uplink_definition_col_host,
             &pvrec_uplink_definition_col_name);
+        indexes->uplink_switch = ovsdb_idl_index_create2(
+            idl, &pvrec_uplink_definition_col_switch_,
+            &pvrec_uplink_definition_col_host);
     }
 }
 
@@ -329,17 +340,34 @@ pvctl_uplinks_of(const char *host)
     return row;
 }
 
-const struct pvrec_switch *
-pvctl_switch_find(struct ctl_context *ctx, const char *name)
+/* Returns a cursor at the first row of 'index' whose 'column', by which it is
+ * sorted first, is 'value' or after it. */
+struct ovsdb_idl_cursor
+pvctl_seek(struct ovsdb_idl_index *index,
+           const struct ovsdb_idl_column *column, const char *value)
 {
-    const struct pvrec_switch *sw;
+    struct ovsdb_idl_row *target = ovsdb_idl_index_init_row(index);
+    struct ovsdb_datum datum;
 
-    PVREC_SWITCH_FOR_EACH (sw, ctx->idl) {
-        if (!strcmp(sw->name, name)) {
-            return sw;
-        }
-    }
-    return NULL;
+    ovsdb_datum_init_default(&datum, &column->type);
+    ovsdb_atom_destroy(&datum.keys[0], OVSDB_TYPE_STRING);
+    datum.keys[0].s = ovsdb_atom_string_create(value);
+    ovsdb_idl_index_write(target, column, &datum, target->table->class_);
+
+    struct ovsdb_idl_cursor cursor = ovsdb_idl_cursor_first_ge(index, target);
+    ovsdb_idl_index_destroy_row(target);
+    return cursor;
+}
+
+const struct pvrec_switch *
+pvctl_switch_find(const char *name)
+{
+    struct ovsdb_idl_cursor cursor = pvctl_seek(pvctl_indexes.switch_,
+                                                &pvrec_switch_col_name, name);
+    const struct pvrec_switch *sw = cursor.position
+                                    ? pvrec_switch_cursor_data(&cursor) : NULL;
+
+    return sw && !strcmp(sw->name, name) ? sw : NULL;
 }
 
 /* Sets ctx->error if there is no switch 'name', and tells what there is. */
@@ -349,7 +377,7 @@ pvctl_check_switch(struct ctl_context *ctx, const char *name)
     const struct pvrec_switch *sw;
     struct ds names = DS_EMPTY_INITIALIZER;
 
-    if (pvctl_switch_find(ctx, name)) {
+    if (pvctl_switch_find(name)) {
         return true;
     }
     PVREC_SWITCH_FOR_EACH (sw, ctx->idl) {

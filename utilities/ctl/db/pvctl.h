@@ -96,8 +96,33 @@ struct pvctl_indexes {
     struct ovsdb_idl_index *uplink;         /* Uplink by host. */
     struct ovsdb_idl_index *group;          /* Port_Group by switch, name. */
     struct ovsdb_idl_index *uplink_definition;      /* By host, name. */
+    struct ovsdb_idl_index *uplink_switch;  /* The same by switch, host. */
+    struct ovsdb_idl_index *native_endpoint;        /* By switch, GID. */
+    struct ovsdb_idl_index *switch_;        /* Switch by name. */
 };
 extern struct pvctl_indexes pvctl_indexes;
+
+struct ovsdb_idl_cursor pvctl_seek(struct ovsdb_idl_index *,
+                                   const struct ovsdb_idl_column *,
+                                   const char *value);
+
+/* Visits the rows of the switch named SWITCH, in the order of INDEX.  The body
+ * may delete ROW. */
+#define PVCTL_FOR_EACH_OF__(TABLE, INDEX, ROW, SWITCH)                  \
+    for (struct ovsdb_idl_cursor ROW##_at = pvctl_seek(                 \
+             pvctl_indexes.INDEX, &pvrec_##TABLE##_col_switch_, SWITCH); \
+         ROW##_at.position                                              \
+         && ((ROW) = pvrec_##TABLE##_cursor_data(&ROW##_at),            \
+             ovsdb_idl_cursor_next(&ROW##_at),                          \
+             !strcmp((ROW)->switch_, SWITCH));)
+#define PVCTL_FOR_EACH_PORT_OF(ROW, SWITCH) \
+    PVCTL_FOR_EACH_OF__(port, port, ROW, SWITCH)
+#define PVCTL_FOR_EACH_GROUP_OF(ROW, SWITCH) \
+    PVCTL_FOR_EACH_OF__(port_group, group, ROW, SWITCH)
+#define PVCTL_FOR_EACH_UPLINK_OF(ROW, SWITCH) \
+    PVCTL_FOR_EACH_OF__(uplink_definition, uplink_switch, ROW, SWITCH)
+#define PVCTL_FOR_EACH_NATIVE_OF(ROW, SWITCH) \
+    PVCTL_FOR_EACH_OF__(native_endpoint, native_endpoint, ROW, SWITCH)
 
 struct pvrec_port_binding *pvctl_bindings_of(const char *switch_,
                                              const char *port);
@@ -107,8 +132,7 @@ struct pvrec_uplink *pvctl_uplinks_of(const char *host);
 
 const struct pvrec_global *pvctl_global(struct ctl_context *);
 bool pvctl_listens_by(const struct ctl_context *, const char *prefix);
-const struct pvrec_switch *pvctl_switch_find(struct ctl_context *,
-                                             const char *name);
+const struct pvrec_switch *pvctl_switch_find(const char *name);
 bool pvctl_check_switch(struct ctl_context *, const char *name);
 bool pvctl_is_member(const struct pvrec_switch *, const char *host);
 const struct pvrec_host *pvctl_host_find(const char *name);

@@ -298,20 +298,15 @@ visit_switch(struct ctl_context *ctx, const struct pvrec_switch *sw,
         func(ctx, sw, &o);
         outcome_uninit(&o);
     }
-    PVREC_PORT_GROUP_FOR_EACH_BYINDEX (group, pvctl_indexes.group) {
-        if (!strcmp(group->switch_, sw->name)) {
-            describe_group(&o, group);
-            func(ctx, sw, &o);
-            outcome_uninit(&o);
-        }
+    PVCTL_FOR_EACH_GROUP_OF (group, sw->name) {
+        describe_group(&o, group);
+        func(ctx, sw, &o);
+        outcome_uninit(&o);
     }
-    PVREC_UPLINK_DEFINITION_FOR_EACH_BYINDEX (
-        uplink, pvctl_indexes.uplink_definition) {
-        if (!strcmp(uplink->switch_, sw->name)) {
-            describe_uplink(&o, sw, uplink);
-            func(ctx, sw, &o);
-            outcome_uninit(&o);
-        }
+    PVCTL_FOR_EACH_UPLINK_OF (uplink, sw->name) {
+        describe_uplink(&o, sw, uplink);
+        func(ctx, sw, &o);
+        outcome_uninit(&o);
     }
 }
 
@@ -324,8 +319,8 @@ outcome_visit(struct ctl_context *ctx, const struct pvrec_switch *sw,
     struct outcome o;
 
     visit_switch(ctx, sw, func);
-    PVREC_PORT_FOR_EACH_BYINDEX (port, pvctl_indexes.port) {
-        if (!strcmp(port->switch_, sw->name) && describe_port(&o, sw, port)) {
+    PVCTL_FOR_EACH_PORT_OF (port, sw->name) {
+        if (describe_port(&o, sw, port)) {
             func(ctx, sw, &o);
             outcome_uninit(&o);
         }
@@ -515,7 +510,7 @@ list_group(struct ctl_context *ctx, const struct pvrec_port_group *group)
     const struct pvrec_port *port;
     int64_t n_ports = 0;
 
-    PVREC_PORT_FOR_EACH (port, ctx->idl) {
+    PVCTL_FOR_EACH_PORT_OF (port, group->switch_) {
         n_ports += outcome_port_is_in(port, group);
     }
     put_peers(&settings, group->allowed_peers, group->n_allowed_peers);

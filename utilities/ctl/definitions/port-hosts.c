@@ -33,7 +33,7 @@ static const char *
 choose_first(struct ctl_context *ctx, const struct pvrec_port *port)
 {
     const struct pvrec_port_binding *holder = pvctl_port_holder(port);
-    const struct pvrec_switch *sw = pvctl_switch_find(ctx, port->switch_);
+    const struct pvrec_switch *sw = pvctl_switch_find(port->switch_);
 
     return port->requested_host ? port->requested_host
            : holder ? holder->host

@@ -85,8 +85,8 @@ check_hosts(struct review *r, const struct pvrec_switch *sw)
 {
     const struct pvrec_port *port;
 
-    PVREC_PORT_FOR_EACH_BYINDEX (port, pvctl_indexes.port) {
-        if (!strcmp(port->switch_, sw->name) && is_stray(sw, port)
+    PVCTL_FOR_EACH_PORT_OF (port, sw->name) {
+        if (is_stray(sw, port)
             && is_asked_for(r->doctor, sw, "port", port->name)) {
             doctor_report(r->doctor, DOCTOR_FAIL, "definition",
                           "correct its host with \"pvrdma-ctl port-set\", or "
@@ -127,15 +127,14 @@ check_peers(struct review *r, const struct pvrec_switch *sw)
     const struct pvrec_port_group *group;
     const struct pvrec_port *port;
 
-    PVREC_PORT_GROUP_FOR_EACH_BYINDEX (group, pvctl_indexes.group) {
-        if (!strcmp(group->switch_, sw->name) && !r->doctor->port) {
+    PVCTL_FOR_EACH_GROUP_OF (group, sw->name) {
+        if (!r->doctor->port) {
             check_bare_names(r, &group->header_, "port group", sw->name,
                              group->name);
         }
     }
-    PVREC_PORT_FOR_EACH_BYINDEX (port, pvctl_indexes.port) {
-        if (!strcmp(port->switch_, sw->name)
-            && is_asked_for(r->doctor, sw, "port", port->name)) {
+    PVCTL_FOR_EACH_PORT_OF (port, sw->name) {
+        if (is_asked_for(r->doctor, sw, "port", port->name)) {
             check_bare_names(r, &port->header_, "port", sw->name, port->name);
         }
     }
@@ -179,7 +178,9 @@ doctor_check_definitions(struct doctor *doctor, const char *server)
     ovsdb_idl_set_leader_only(idl, false);
     hostnames_pre(idl);
     outcome_pre(&r.ctx);
-    pvctl_pre(&r.ctx, &pvrec_table_port_gid, &pvrec_table_native_endpoint);
+    if (!doctor->summarize) {
+        pvctl_pre(&r.ctx, &pvrec_table_port_gid, &pvrec_table_native_endpoint);
+    }
     for (ovsdb_idl_run(idl);
          !ovsdb_idl_has_ever_connected(idl) && ovsdb_idl_is_alive(idl)
          && time_msec() < deadline; ovsdb_idl_run(idl)) {
@@ -203,5 +204,8 @@ doctor_check_definitions(struct doctor *doctor, const char *server)
                       "give a longer --timeout", "%s did not send them",
                       server);
     }
-    ovsdb_idl_destroy(idl);
+
+    /* The rows stay, as pvctl_indexes does: freeing them takes as long as
+     * reading them. */
+    ovsdb_idl_set_remote(idl, NULL, false);
 }

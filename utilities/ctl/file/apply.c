@@ -83,7 +83,7 @@ static const void *
 write_switch(struct ctl_context *ctx, const struct statement *s,
              struct parts *parts, const void *old OVS_UNUSED)
 {
-    const struct pvrec_switch *sw = pvctl_switch_find(ctx, s->name);
+    const struct pvrec_switch *sw = pvctl_switch_find(s->name);
 
     sw = sw ? sw : pvctl_switch_insert(ctx, s->name);
     if (sw) {

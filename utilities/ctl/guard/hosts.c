@@ -92,11 +92,10 @@ check_uplinks(struct change *c)
 {
     const struct pvrec_uplink_definition *u;
 
-    PVREC_UPLINK_DEFINITION_FOR_EACH (u, c->ctx->idl) {
+    PVCTL_FOR_EACH_UPLINK_OF (u, c->new->name) {
         bool is_stated = c->is_applied || pvctl_row_is_written(&u->header_);
 
-        if (!strcmp(u->switch_, c->new->name)
-            && !sset_contains(&c->new->hosts, u->host)
+        if (!sset_contains(&c->new->hosts, u->host)
             && (is_stated || is_dropped(c, u->host))) {
             change_warn(c, "uplink %s: switch %s has no host %s, so no agent "
                         "creates the uplink; correct the name, or run "

@@ -53,19 +53,14 @@ check_switch(struct change *c)
 static void
 check_new_switch(struct change *c)
 {
-    const struct shash_node *node;
+    const char *other = c->is_applied && !c->old->has_row
+                        ? snapshot_find_spelling(c->before, c->new->name)
+                        : NULL;
 
-    if (!c->is_applied || c->old->has_row) {
-        return;
-    }
-    SHASH_FOR_EACH (node, &c->before->switches) {
-        const struct switch_state *other = node->data;
-
-        if (other->has_row && !strcasecmp(other->name, c->new->name)) {
-            change_warn(c, "switch %s is a new one beside switch %s, which "
-                        "does not change; correct the name if that one is "
-                        "meant", c->new->name, other->name);
-        }
+    if (other) {
+        change_warn(c, "switch %s is a new one beside switch %s, which does "
+                    "not change; correct the name if that one is meant",
+                    c->new->name, other);
     }
 }
 

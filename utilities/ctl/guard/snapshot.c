@@ -6,6 +6,7 @@
 #include "ctl/guard/snapshot.h"
 
 #include <arpa/inet.h>
+#include <ctype.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -331,6 +332,28 @@ get_defining_switch(struct snapshot *snapshot, const char *name)
     return sw;
 }
 
+static char *
+to_lower_case(const char *name)
+{
+    char *lower = xstrdup(name);
+
+    for (char *p = lower; *p; p++) {
+        *p = (char) tolower((unsigned char) *p);
+    }
+    return lower;
+}
+
+/* Returns the name of a switch that is 'name' in any case, or NULL. */
+const char *
+snapshot_find_spelling(const struct snapshot *snapshot, const char *name)
+{
+    char *lower = to_lower_case(name);
+    const char *found = smap_get(&snapshot->spellings, lower);
+
+    free(lower);
+    return found;
+}
+
 static void
 read_switches(struct snapshot *snapshot, const struct ovsdb_idl *idl)
 {
@@ -342,6 +365,8 @@ read_switches(struct snapshot *snapshot, const struct ovsdb_idl *idl)
     PVREC_SWITCH_FOR_EACH (row, idl) {
         struct switch_state *sw = snapshot_get_switch(snapshot, row->name);
 
+        smap_add_nocopy(&snapshot->spellings, to_lower_case(row->name),
+                        xstrdup(row->name));
         sw->protects_traffic = settings_protect_traffic(row);
         if (!row->created_by[0] && !sw->has_row) {
             sw->path = nullable_xstrdup(smap_get(&row->options,
@@ -399,6 +424,7 @@ snapshot_init(struct snapshot *snapshot, const struct ovsdb_idl *idl)
 {
     shash_init(&snapshot->switches);
     shash_init(&snapshot->rows);
+    smap_init(&snapshot->spellings);
     snapshot->partners_missing = false;
     read_switches(snapshot, idl);
     read_ports(snapshot, idl);
@@ -410,6 +436,7 @@ snapshot_uninit(struct snapshot *snapshot)
 {
     struct shash_node *node;
 
+    smap_destroy(&snapshot->spellings);
     SHASH_FOR_EACH (node, &snapshot->rows) {
         struct port_state *state = node->data;
 

@@ -86,6 +86,7 @@ struct switch_state {
 
 struct snapshot {
     struct shash switches;      /* "struct switch_state"s by name. */
+    struct smap spellings;      /* Names of Switch rows, by lower case. */
     struct shash rows;          /* All ports and groups, by UUID as text. */
     bool partners_missing;      /* Has a host more pairs than it reports? */
 };
@@ -93,6 +94,7 @@ struct snapshot {
 void snapshot_init(struct snapshot *, const struct ovsdb_idl *);
 void snapshot_uninit(struct snapshot *);
 
+const char *snapshot_find_spelling(const struct snapshot *, const char *name);
 struct switch_state *snapshot_get_switch(struct snapshot *, const char *name);
 const struct port_state *snapshot_find_row(const struct snapshot *,
                                            const struct uuid *);
