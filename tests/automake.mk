@@ -200,6 +200,7 @@ TESTSUITE_HELPERS = \
 	tests/system/lib/vm-migration.py \
 	tests/system/lib/vm-succession.py \
 	tests/system/multihost/central.py \
+	tests/system/multihost/fresh-start.py \
 	tests/system/multihost/claims.py \
 	tests/system/multihost/clocks.py \
 	tests/system/multihost/dialogue.py \

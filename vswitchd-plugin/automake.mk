@@ -175,6 +175,8 @@ libpvrdma_agent_a_SOURCES = \
 	vswitchd-plugin/agent/cluster/remote-ports.h \
 	vswitchd-plugin/agent/cluster/remote-uplinks.c \
 	vswitchd-plugin/agent/cluster/remote-uplinks.h \
+	vswitchd-plugin/agent/cluster/replica.c \
+	vswitchd-plugin/agent/cluster/replica.h \
 	vswitchd-plugin/agent/cluster/reported-hosts.c \
 	vswitchd-plugin/agent/cluster/reported-hosts.h \
 	vswitchd-plugin/agent/cluster/server-certificates.c \
@@ -208,6 +210,8 @@ libpvrdma_agent_a_SOURCES = \
 	vswitchd-plugin/agent/config/identity.h \
 	vswitchd-plugin/agent/config/last-good.c \
 	vswitchd-plugin/agent/config/last-good.h \
+	vswitchd-plugin/agent/config/ovs-names.c \
+	vswitchd-plugin/agent/config/ovs-names.h \
 	vswitchd-plugin/agent/config/ovs-view.c \
 	vswitchd-plugin/agent/config/ovs-view.h \
 	vswitchd-plugin/agent/config/policy.c \
@@ -325,6 +329,8 @@ libpvrdma_agent_a_SOURCES = \
 	vswitchd-plugin/agent/port/denials.h \
 	vswitchd-plugin/agent/port/down-list.c \
 	vswitchd-plugin/agent/port/down-list.h \
+	vswitchd-plugin/agent/port/gid-claims.c \
+	vswitchd-plugin/agent/port/gid-claims.h \
 	vswitchd-plugin/agent/port/lease.c \
 	vswitchd-plugin/agent/port/lease.h \
 	vswitchd-plugin/agent/port/mobility.c \
@@ -466,6 +472,10 @@ libpvrdma_agent_a_SOURCES = \
 	vswitchd-plugin/agent/util/helper.h \
 	vswitchd-plugin/agent/util/history.c \
 	vswitchd-plugin/agent/util/history.h \
+	vswitchd-plugin/agent/util/port-map.c \
+	vswitchd-plugin/agent/util/port-map.h \
+	vswitchd-plugin/agent/util/scope.c \
+	vswitchd-plugin/agent/util/scope.h \
 	vswitchd-plugin/agent/util/memfd.c \
 	vswitchd-plugin/agent/util/memfd.h \
 	vswitchd-plugin/agent/util/parking.c \

@@ -87,7 +87,7 @@ fuzz_agent_set_uplink(bool up)
     shash_add(&configs, config.name, &config);
     uplinks_configure(&configs);
     shash_destroy(&configs);
-    registry_refresh();
+    registry_refresh(&scope_of_all);
 }
 
 bool
@@ -156,7 +156,7 @@ fuzz_agent_add_port(struct shash *configs, const char *name)
 void
 fuzz_agent_set_ports(struct shash *configs)
 {
-    registry_update(configs);
+    registry_update(configs, &scope_of_all);
     port_configs_clear(configs);
     shash_destroy(configs);
 
@@ -169,7 +169,7 @@ fuzz_agent_set_ports(struct shash *configs)
     FUZZ_CHECK(last_view_restore(json));
     json_destroy(json);
     registry_set_host_name("m");
-    registry_refresh();
+    registry_refresh(&scope_of_all);
     far_init();
 }
 

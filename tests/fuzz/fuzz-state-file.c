@@ -7,6 +7,7 @@
 
 #include <config.h>
 
+#include "agent/util/scope.h"
 #include "fuzz/fuzz.h"
 
 #include "agent/cluster/last-policy.h"
@@ -29,7 +30,7 @@ static void
 fuzz_policy(const struct json *json)
 {
     bool restored = last_policy_restore(json);
-    struct json *rules = policy_rules_collect();
+    struct json *rules = policy_rules_collect(&scope_of_all);
 
     FUZZ_CHECK(policy_rules_are_valid(rules));
     FUZZ_CHECK(restored || shash_is_empty(json_object(rules)));

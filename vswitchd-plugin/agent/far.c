@@ -69,7 +69,7 @@ hosts_up(const struct sset *hosts)
     SSET_FOR_EACH (host, hosts) {
         history_add("host %s is reached", host);
     }
-    registry_refresh();
+    registry_recheck();
     SSET_FOR_EACH (host, hosts) {
         far_rules_forget_host(host);
         far_rules_send_news();
@@ -273,7 +273,7 @@ far_run(void)
         sources_follow_ipsec();
         far_timers_wake_all();
         if (uplinks_count()) {
-            registry_refresh_soon();
+            registry_recheck_soon();
         }
     }
     if (own_address_run()) {
@@ -286,7 +286,7 @@ far_run(void)
     }
     sources_run();
     if (peers_run()) {
-        registry_refresh();
+        registry_recheck();
     }
     dead_hosts_run(peers_probe);
     reported_hosts_run(peers_probe);

@@ -179,7 +179,7 @@ handle_hello(struct session *s, const struct port_msg_hdr *hdr, int fds[])
         s->roce = xzalloc(sizeof *s->roce);
     }
     if (port_check_vm(s->port)) {
-        registry_refresh_soon();
+        registry_refresh_port_soon(s->port->name);
     }
     s->direct = (hdr->flags & PORT_HELLO_DIRECT) != 0;
     s->makes_sockets = (hdr->flags & PORT_HELLO_SOCKETS) != 0;

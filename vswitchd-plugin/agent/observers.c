@@ -10,6 +10,7 @@
 #include "agent/channel/native-channel.h"
 #include "agent/channel/roce-channel.h"
 #include "agent/cluster/cluster.h"
+#include "agent/cluster/replica.h"
 #include "agent/cm/cm.h"
 #include "agent/connect/connect.h"
 #include "agent/connect/departure.h"
@@ -21,6 +22,7 @@
 #include "agent/gateway/gateway-rows.h"
 #include "agent/peer/relay.h"
 #include "agent/port/counters-page.h"
+#include "agent/port/gid-claims.h"
 #include "agent/port/registry.h"
 #include "agent/port/session.h"
 #include "agent/report/live-paths.h"
@@ -165,10 +167,10 @@ rows_sync(struct ovsdb_idl *idl, struct ovsdb_idl_txn *txn, const char *host)
 }
 
 static void
-rows_read(const struct ovsdb_idl *idl)
+rows_read(const struct replica *db, const struct scope *scope)
 {
-    gateway_rows_read(idl);
-    vm_paths_read(idl);
+    gateway_rows_read(db->idl);
+    vm_paths_read(db, scope);
 }
 
 /* Must be called before the first port is created. */
@@ -193,6 +195,8 @@ observers_init(void)
     };
     static struct cluster_source cluster = {
         .find_port = registry_lookup,
+        .select_ports = registry_select,
+        .add_gid_sharers = gid_claims_add_sharers,
         .run = rows_run,
         .wait = rows_wait,
         .sync = rows_sync,

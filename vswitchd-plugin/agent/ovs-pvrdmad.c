@@ -387,8 +387,9 @@ read_keys(const struct host_config *hc, bool new)
     check_certificate(hc);
 }
 
-/* Takes in what this host is to be in the cluster. */
-static void
+/* Takes in what this host is to be in the cluster.  Returns true if that has
+ * changed. */
+static bool
 configure_host(const struct ovs_view *view, struct host_config *hc)
 {
     struct host_config new;
@@ -396,7 +397,7 @@ configure_host(const struct ovs_view *view, struct host_config *hc)
     ovs_view_get_host(view, &new);
     if (host_config_equal(&new, hc)) {
         host_config_uninit(&new);
-        return;
+        return false;
     }
     last_policy_configure(new.has_remote);
     read_keys(&new, true);
@@ -404,36 +405,70 @@ configure_host(const struct ovs_view *view, struct host_config *hc)
     host_config_uninit(hc);
     *hc = new;
     far_configure(hc);
+    return true;
+}
+
+static void
+configure_uplinks(const struct ovs_view *view)
+{
+    struct shash configs = SHASH_INITIALIZER(&configs);
+
+    ovs_view_get_uplinks(view, ROCE_TYPE, &configs);
+    roce_uplinks_configure(&configs);
+    uplink_configs_clear(&configs);
+    ovs_view_get_uplinks(view, "hca", &configs);
+    uplinks_configure(&configs);
+    uplink_configs_clear(&configs);
+    shash_destroy(&configs);
+}
+
+/* Follows the Open_vSwitch database. */
+static void
+run_host(struct ovs_view *view, struct host_config *hc)
+{
+    struct scope scope = SCOPE_INITIALIZER(&scope, false);
+    struct shash configs = SHASH_INITIALIZER(&configs);
+
+    if (ovs_view_run(view, &scope)) {
+        scope.all |= configure_host(view, hc);
+        vm_user_configure(ovs_view_get_vm_user(view));
+        if (scope.all) {
+            configure_uplinks(view);
+        }
+        ovs_view_get_ports(view, &scope, &configs);
+        gateways_adopt();
+        registry_update(&configs, &scope);
+        last_policy_follow(&scope);
+        realise_follow(&scope);
+        taps_follow(&scope);
+        port_configs_clear(&configs);
+        shash_destroy(&configs);
+        scope_uninit(&scope);
+    }
+}
+
+/* Follows the cluster database, and the uplinks' states. */
+static void
+run_cluster(const struct host_config *hc)
+{
+    struct scope scope = SCOPE_INITIALIZER(&scope, false);
+    bool changed = uplinks_run();
+
+    changed = host_routes_run() || changed;
+    if ((hc->name && cluster_run(hc, &scope)) || changed) {
+        registry_refresh(changed ? &scope_of_all : &scope);
+    }
+    scope_uninit(&scope);
 }
 
 static void
 run_once(struct ovs_view *view, struct host_config *hc)
 {
-    if (ovs_view_run(view)) {
-        struct shash configs = SHASH_INITIALIZER(&configs);
-
-        configure_host(view, hc);
-        vm_user_configure(ovs_view_get_vm_user(view));
-        ovs_view_get_uplinks(view, ROCE_TYPE, &configs);
-        roce_uplinks_configure(&configs);
-        uplink_configs_clear(&configs);
-        ovs_view_get_uplinks(view, "hca", &configs);
-        uplinks_configure(&configs);
-        uplink_configs_clear(&configs);
-        ovs_view_get_ports(view, &configs);
-        gateways_adopt();
-        registry_update(&configs);
-        port_configs_clear(&configs);
-        shash_destroy(&configs);
-    }
+    run_host(view, hc);
     read_keys(hc, false);
     vm_user_run();
     last_policy_run();
-    bool changed = uplinks_run();
-    changed = host_routes_run() || changed;
-    if ((hc->name && cluster_run(hc)) || changed) {
-        registry_refresh();
-    }
+    run_cluster(hc);
     far_run();
     channel_stream_run();
     registry_run();

@@ -76,7 +76,11 @@ take_some(const struct json *ports)
         const struct json *old = shash_find_data(json_object(latest),
                                                  node->name);
 
-        if (!old || !json_equal(old, node->data)) {
+        if (((const struct json *) node->data)->type == JSON_NULL) {
+            json_destroy(shash_find_and_delete(json_object(latest),
+                                               node->name));
+            changed = true;
+        } else if (!old || !json_equal(old, node->data)) {
             json_object_put(latest, node->name, json_clone(node->data));
             changed = true;
         }

@@ -33,6 +33,7 @@
 #include "agent/port/session.h"
 #include "agent/port/vm-session.h"
 #include "agent/util/history.h"
+#include "agent/util/scope.h"
 #include "ovsdb/pvrdma-idl.h"
 #include "smap.h"
 #include "support/cunit-run.h"
@@ -174,7 +175,7 @@ cluster_is_connected(void)
 }
 
 void
-cluster_ports_changed(void)
+cluster_port_changed(const char *name OVS_UNUSED)
 {
 }
 
@@ -191,7 +192,7 @@ registry_is_resuming(void)
 }
 
 void
-registry_refresh_soon(void)
+registry_refresh_port_soon(const char *name OVS_UNUSED)
 {
 }
 
@@ -283,7 +284,7 @@ run_agent(struct host *h)
             .dead = rows[i].reported && &hosts[i] != h,
         };
     }
-    ownership_clear();
+    ownership_forget(&scope_of_all);
     ownership_read(pointers, claims, N_HOSTS, logical_port.requested_host,
                    h->name);
     mobility_update(&h->port, h->name);

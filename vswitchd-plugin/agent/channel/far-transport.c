@@ -241,7 +241,7 @@ finish(struct channel *c, unsigned int lane, int error)
         }
         if (!is_passing(error) && l->error != error) {
             l->error = error;
-            registry_refresh_soon();    /* Policy may forbid tcp. */
+            registry_recheck_soon();    /* Policy may forbid tcp. */
         }
     }
     if (!error || l->use == STREAM_ADAPTER_OUTDATED) {

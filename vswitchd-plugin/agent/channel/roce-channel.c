@@ -374,7 +374,7 @@ roce_channel_run(void)
     }
     if (paths_changed) {
         paths_changed = false;
-        cluster_ports_changed();
+        cluster_ports_changed(&scope_of_all);
         port_observer->switch_changed();
     }
 }

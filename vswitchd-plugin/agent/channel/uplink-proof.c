@@ -106,7 +106,7 @@ set_state(struct uplink_proof *p, enum uplink_proof_state state)
         VLOG_INFO("uplinks to host %s: %s", p->host, text);
         history_add("uplinks to host %s: %s", p->host, text);
         free(text);
-        registry_refresh_soon();
+        registry_recheck_soon();
     }
 }
 
@@ -260,7 +260,7 @@ uplink_proof_run(void)
 
         if (p->recheck_at && time_msec() >= p->recheck_at) {
             p->recheck_at = 0;
-            registry_refresh_soon();
+            registry_recheck_soon();
         }
     }
 }

@@ -14,6 +14,7 @@
 #include "agent/cluster/host-nqns.h"
 #include "agent/cluster/realise.h"
 #include "agent/cluster/remote-ports.h"
+#include "agent/cluster/replica.h"
 #include "agent/cluster/unused-rows.h"
 #include "agent/cluster/witness.h"
 #include "agent/config/host-config.h"
@@ -40,6 +41,9 @@ struct rows {
     struct ovsdb_idl *idl;
     struct ovsdb_idl_txn *txn;
     const char *host;
+    const struct replica *db;
+    const struct scope *scope;
+    struct selection ports;     /* This host's "struct port"s in 'scope'. */
 };
 
 /* Tables, but for those that only pvrdma-ctl reads. */
@@ -74,11 +78,7 @@ cluster_rows_add_columns(struct ovsdb_idl *idl)
 void
 cluster_rows_add_own_switches(struct sset *names)
 {
-    const struct port *port;
-
-    HMAP_FOR_EACH (port, node, cluster_source->ports) {
-        sset_add(names, port->bridge);
-    }
+    port_add_switches(names);
     for (size_t i = 0; i < uplinks_count(); i++) {
         sset_add(names, uplinks_get(i)->bridge);
     }
@@ -87,51 +87,46 @@ cluster_rows_add_own_switches(struct sset *names)
 /* Switches and ports: made by whoever needs them first, then the cluster's. */
 
 static void
-sync_switches(const struct rows *rows)
+ensure_switch(const struct rows *rows, const char *name)
 {
-    struct sset missing = SSET_INITIALIZER(&missing);
-    const struct pvrec_switch *row;
-    const char *name;
+    if (!replica_find_switch(rows->db, name)) {
+        const struct pvrec_switch *row = pvrec_switch_insert(rows->txn);
 
-    cluster_rows_add_own_switches(&missing);
-    PVREC_SWITCH_FOR_EACH (row, rows->idl) {
-        sset_find_and_delete(&missing, row->name);
-    }
-    SSET_FOR_EACH (name, &missing) {
-        row = pvrec_switch_insert(rows->txn);
         pvrec_switch_set_name(row, name);
         pvrec_switch_set_created_by(row, rows->host);
     }
-    sset_destroy(&missing);
+}
+
+static void
+ensure_port(const struct rows *rows, const struct port *port)
+{
+    const struct pvrec_port *row;
+
+    SELECTION_FOR_EACH (row, replica_find(rows->db, REPLICA_PORTS,
+                                          port->name)) {
+        if (!strcmp(row->switch_, port->bridge)) {
+            return;
+        }
+    }
+    row = pvrec_port_insert(rows->txn);
+    pvrec_port_set_name(row, port->name);
+    pvrec_port_set_switch_(row, port->bridge);
+    pvrec_port_set_namespace_(row, port->namespace_id);
+    pvrec_port_set_created_by(row, rows->host);
 }
 
 static void
 sync_ports(const struct rows *rows)
 {
-    struct shash missing = SHASH_INITIALIZER(&missing);
-    const struct pvrec_port *row;
-    struct shash_node *node;
-    const struct port *port;
+    for (size_t i = 0; i < rows->ports.n; i++) {
+        const struct port *port = rows->ports.items[i];
 
-    HMAP_FOR_EACH (port, node, cluster_source->ports) {
-        shash_add(&missing, port->name, port);
+        ensure_switch(rows, port->bridge);
+        ensure_port(rows, port);
     }
-    PVREC_PORT_FOR_EACH (row, rows->idl) {
-        node = shash_find(&missing, row->name);
-        port = node ? node->data : NULL;
-        if (port && !strcmp(row->switch_, port->bridge)) {
-            shash_delete(&missing, node);
-        }
+    for (size_t i = 0; i < uplinks_count(); i++) {
+        ensure_switch(rows, uplinks_get(i)->bridge);
     }
-    SHASH_FOR_EACH (node, &missing) {
-        port = node->data;
-        row = pvrec_port_insert(rows->txn);
-        pvrec_port_set_name(row, port->name);
-        pvrec_port_set_switch_(row, port->bridge);
-        pvrec_port_set_namespace_(row, port->namespace_id);
-        pvrec_port_set_created_by(row, rows->host);
-    }
-    shash_destroy(&missing);
 }
 
 /* Uplinks. */
@@ -244,7 +239,7 @@ sync_host(const struct rows *rows, const struct host_config *hc,
     for (size_t i = 0; i < ARRAY_SIZE(of_all); i++) {
         smap_add(&features, of_all[i], "true");
     }
-    host_nqns_add_features(cluster_source->ports, &row->features, &features);
+    host_nqns_add_features(rows->scope, &row->features, &features);
     witness_add_features(&features);
     realise_add_features(&features);
     roce_uplinks_add_features(&features);
@@ -518,7 +513,8 @@ find_taken_ports(const struct rows *rows, struct sset *taken)
 {
     const struct pvrec_port_binding *row;
 
-    PVREC_PORT_BINDING_FOR_EACH (row, rows->idl) {
+    SELECTION_FOR_EACH (row, replica_select(rows->db, REPLICA_BINDINGS,
+                                            rows->scope)) {
         if (!row->claim[0] && strcmp(row->host, rows->host)) {
             const struct port *port = cluster_source->find_port(row->port);
 
@@ -540,7 +536,8 @@ sync_bindings(const struct rows *rows)
 
     find_taken_ports(rows, &taken);
 
-    PVREC_PORT_BINDING_FOR_EACH_SAFE (row, rows->idl) {
+    SELECTION_FOR_EACH (row, replica_select(rows->db, REPLICA_BINDINGS,
+                                            rows->scope)) {
         port = cluster_source->find_port(row->port);
         if (strcmp(row->host, rows->host)) {
             if (port && !strcmp(port->bridge, row->switch_)) {
@@ -559,7 +556,8 @@ sync_bindings(const struct rows *rows)
             pvrec_port_binding_delete(row);
         }
     }
-    HMAP_FOR_EACH (port, node, cluster_source->ports) {
+    for (size_t i = 0; i < rows->ports.n; i++) {
+        port = rows->ports.items[i];
         if (!sset_contains(&done, port->name)) {
             row = pvrec_port_binding_insert(rows->txn);
             pvrec_port_binding_set_switch_(row, port->bridge);
@@ -589,16 +587,16 @@ gid_key(const char *bridge, int64_t vlan, const char *gid)
     return xasprintf("%s\t%"PRId64"\t%s", bridge, vlan, gid);
 }
 
-/* Adds the keys of the GIDs of all ports that have them to 'wanted'.  Of two
+/* Adds the keys of the GIDs of the ports that have them to 'wanted'.  Of two
  * of this host's ports with one GID the registry has one down, or neither
  * claims it. */
 static void
-wanted_gids(struct shash *wanted)
+wanted_gids(const struct rows *rows, struct shash *wanted)
 {
-    const struct port *port;
-
     for (int idle = 0; idle < 2; idle++) {
-        HMAP_FOR_EACH (port, node, cluster_source->ports) {
+        for (size_t n = 0; n < rows->ports.n; n++) {
+            const struct port *port = rows->ports.items[n];
+
             if (port->conflict || port_wants_gids(port) == idle) {
                 continue;
             }
@@ -621,28 +619,26 @@ static void
 find_taken_gids(const struct rows *rows, const struct shash *wanted,
                 struct sset *taken, struct shash *latest)
 {
-    struct sset gids = SSET_INITIALIZER(&gids);
     const struct pvrec_port_gid *row;
     const struct shash_node *node;
 
     SHASH_FOR_EACH (node, wanted) {
-        sset_add(&gids, strrchr(node->name, '\t') + 1);
-        if (!port_wants_gids(node->data)) {
+        const char *gid = strrchr(node->name, '\t') + 1;
+        const struct port *port = node->data;
+
+        if (!port_wants_gids(port)) {
             sset_add(taken, node->name);
         }
-    }
-    PVREC_PORT_GID_FOR_EACH (row, rows->idl) {
-        if (strcmp(row->host, rows->host) && sset_contains(&gids, row->gid)) {
-            char *key = gid_key(row->switch_, row->vlan, row->gid);
-
-            note_rival(latest, key, row->claimed_at);
-            if (!row->claim[0]) {
-                sset_add(taken, key);
+        SELECTION_FOR_EACH (row, replica_find(rows->db, REPLICA_GIDS, gid)) {
+            if (strcmp(row->host, rows->host) && row->vlan == port->vlan
+                && !strcmp(row->switch_, port->bridge)) {
+                note_rival(latest, node->name, row->claimed_at);
+                if (!row->claim[0]) {
+                    sset_add(taken, node->name);
+                }
             }
-            free(key);
         }
     }
-    sset_destroy(&gids);
 }
 
 static void
@@ -682,9 +678,10 @@ sync_gids(const struct rows *rows)
     const struct pvrec_port_gid *row;
     struct shash_node *node;
 
-    wanted_gids(&wanted);
+    wanted_gids(rows, &wanted);
     find_taken_gids(rows, &wanted, &taken, &latest);
-    PVREC_PORT_GID_FOR_EACH_SAFE (row, rows->idl) {
+    SELECTION_FOR_EACH (row, replica_select(rows->db, REPLICA_PORT_GIDS,
+                                            rows->scope)) {
         if (strcmp(row->host, rows->host)) {
             continue;
         }
@@ -721,24 +718,29 @@ sync_gids(const struct rows *rows)
     shash_destroy(&wanted);
 }
 
-/* Makes this host's rows in 'idl' what they should be, by 'txn'. */
+/* Makes this host's rows what they should be, by 'txn': of the ports' rows
+ * those in 'scope', which it widens by the ports that share their GIDs. */
 void
-cluster_rows_sync(struct ovsdb_idl *idl, struct ovsdb_idl_txn *txn,
-                  const struct host_config *hc, const char *instance)
+cluster_rows_sync(const struct replica *db, struct ovsdb_idl_txn *txn,
+                  const struct host_config *hc, const char *instance,
+                  struct scope *scope)
 {
-    const struct rows rows = { idl, txn, hc->name };
+    cluster_source->add_gid_sharers(scope);
+
+    struct rows rows = { db->idl, txn, hc->name, db, scope,
+                         cluster_source->select_ports(scope) };
 
     if (!hc->private_key) {
         delete_former_names(&rows, instance);
     }
     sync_host(&rows, hc, instance);
-    sync_switches(&rows);
     sync_ports(&rows);
     sync_bindings(&rows);
     sync_gids(&rows);
     sync_uplinks(&rows);
-    cluster_source->sync(idl, txn, hc->name);
-    unused_rows_collect(idl, hc->name, false);
+    cluster_source->sync(db->idl, txn, hc->name);
+    unused_rows_collect(db, hc->name, scope, false);
+    selection_uninit(&rows.ports);
 }
 
 /* Notes that 'host' was alive at 'now_ms' of the wall clock. */

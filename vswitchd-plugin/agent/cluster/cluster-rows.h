@@ -18,14 +18,17 @@
 struct host_config;
 struct ovsdb_idl;
 struct ovsdb_idl_txn;
+struct replica;
+struct scope;
 struct sset;
 
 const struct pvrec_host *cluster_rows_find_host(struct ovsdb_idl *,
                                                 const char *name);
 void cluster_rows_add_columns(struct ovsdb_idl *);
 void cluster_rows_add_own_switches(struct sset *names);
-void cluster_rows_sync(struct ovsdb_idl *, struct ovsdb_idl_txn *,
-                       const struct host_config *, const char *instance);
+void cluster_rows_sync(const struct replica *, struct ovsdb_idl_txn *,
+                       const struct host_config *, const char *instance,
+                       struct scope *);
 void cluster_rows_sync_alive(struct ovsdb_idl *, struct ovsdb_idl_txn *,
                              const char *host, int64_t now_ms);
 int64_t cluster_rows_get_cfg(const struct ovsdb_idl *);

@@ -20,12 +20,14 @@
 #include "agent/cluster/realise.h"
 #include "agent/cluster/grace-period.h"
 #include "agent/cluster/remote-ports.h"
+#include "agent/cluster/replica.h"
 #include "agent/cluster/reported-hosts.h"
 #include "agent/cluster/server-certificates.h"
 #include "agent/cluster/unused-rows.h"
 #include "agent/cluster/witness.h"
 #include "agent/config/host-config.h"
 #include "agent/config/state-writer.h"
+#include "agent/port/port.h"
 #include "agent/util/ticket.h"
 #include "base/text.h"
 #include "common/heartbeat.h"
@@ -54,6 +56,7 @@ static struct vlog_rate_limit rl = VLOG_RATE_LIMIT_INIT(5, 5);
 #define WITHDRAW_MS 3000
 
 static struct ovsdb_idl *idl;
+static struct replica db;       /* Of 'idl'. */
 static char *idl_remote;
 static bool has_remote;         /* Is 'idl_remote' a cluster's? */
 static char *own_name;          /* As last read and written. */
@@ -76,6 +79,12 @@ static int64_t seen_cfg;        /* Global:cfg when rows were read last. */
 static int64_t acted_cfg;       /* The last one that was acted on. */
 static bool registered;         /* See cluster_is_starting(). */
 static char *problem;           /* What keeps our rows from being true. */
+
+/* What has changed since the definitions were read, since the last transaction
+ * began, and before that one. */
+static struct scope undefined = SCOPE_INITIALIZER(&undefined, true);
+static struct scope unwritten = SCOPE_INITIALIZER(&unwritten, true);
+static struct scope in_txn = SCOPE_INITIALIZER(&in_txn, false);
 
 static void
 set_problem(char *problem_)
@@ -138,9 +147,8 @@ cluster_has_port(const char *bridge, const char *port)
     const struct pvrec_port_binding *row;
 
     if (idl && host_claim_is_ours()) {
-        PVREC_PORT_BINDING_FOR_EACH (row, idl) {
-            if (!strcmp(row->port, port) && !strcmp(row->switch_, bridge)
-                && host_claim_holds(row->host)) {
+        SELECTION_FOR_EACH (row, replica_find(&db, REPLICA_BINDINGS, port)) {
+            if (!strcmp(row->switch_, bridge) && host_claim_holds(row->host)) {
                 return row->up;
             }
         }
@@ -163,10 +171,18 @@ cluster_is_awaited(void)
     return idl && !cluster_is_complete();
 }
 
-/* This host's ports, or their states, are not what they were. */
+/* This host's ports in 'scope', or their states, are not what they were. */
 void
-cluster_ports_changed(void)
+cluster_ports_changed(const struct scope *scope)
 {
+    scope_add(&unwritten, scope);
+    ports_changed = true;
+}
+
+void
+cluster_port_changed(const char *name)
+{
+    sset_add(&unwritten.ports, name);
     ports_changed = true;
 }
 
@@ -177,6 +193,10 @@ drop_idl(void)
         ovsdb_idl_txn_destroy(txn);
         txn = NULL;
     }
+    scope_uninit(&undefined);
+    scope_uninit(&unwritten);
+    scope_uninit(&in_txn);
+    undefined.all = unwritten.all = true;
     ovsdb_idl_destroy(idl);
     idl = NULL;
     free(idl_remote);
@@ -217,6 +237,7 @@ connect_to(const struct host_config *hc)
     if (has_remote && !hc->has_remote) {
         /* The host has left.  No database may ever replace what was read. */
         definitions_clear();
+        realise_follow(&scope_of_all);
         set_problem(NULL);
         read_again = true;
     }
@@ -234,6 +255,7 @@ connect_to(const struct host_config *hc)
     last_view_configure(own_name, instance, idl_remote);
     idl = ovsdb_idl_create_unconnected(&pvrec_idl_class, false);
     cluster_rows_add_columns(idl);
+    replica_init(&db, idl);
     ovsdb_idl_set_leader_only(idl, false);
     update_conditions();
     ovsdb_idl_set_remote(idl, idl_remote, true);
@@ -281,11 +303,13 @@ finish_txn(void)
     }
     if (status == TXN_SUCCESS || status == TXN_UNCHANGED) {
         set_problem(NULL);
+        scope_uninit(&in_txn);
         n_refused = 0;
         if (asking) {
             host_claim_asked();
         }
     } else {
+        scope_move(&unwritten, &in_txn);
         dirty = true;
         alive_after = 0;        /* That was not said. */
         if (status == TXN_TRY_AGAIN || !n_refused++) {
@@ -354,7 +378,8 @@ fill_txn(const struct host_config *hc, bool alive)
         cluster_rows_sync_alive(idl, txn, hc->name, time_wall_msec());
         return;
     }
-    cluster_rows_sync(idl, txn, hc, instance);
+    scope_move(&in_txn, &unwritten);
+    cluster_rows_sync(&db, txn, hc, instance, &in_txn);
     if (alive) {
         cluster_rows_sync_alive(idl, txn, hc->name, time_wall_msec());
         alive_after = get_next_sign();
@@ -434,13 +459,14 @@ run_idl(void)
 static void
 follow_definitions(void)
 {
-    bool changed = false;
-
     if (unread && may_write() && host_claim_is_ours()) {
         unread = false;
-        changed = definitions_read(idl, own_name);
+        if (definitions_read(&db, own_name, &undefined)) {
+            realise_follow(&undefined);
+        }
+        scope_uninit(&undefined);
     }
-    dirty = realise_run(changed) || dirty;
+    dirty = realise_run(&unwritten) || dirty;
 }
 
 /* Is there a Global:cfg to be acknowledged whose definitions are realised, and
@@ -487,11 +513,59 @@ check_schema(const struct host_config *hc)
     }
 }
 
+/* Adds the ports that are on the switches in 'scope' but have no rows yet. */
+static void
+add_own_members(struct scope *scope)
+{
+    const struct port *port;
+
+    if (!scope->all && !sset_is_empty(&scope->switches)) {
+        HMAP_FOR_EACH (port, node, cluster_source->ports) {
+            if (sset_contains(&scope->switches, port->bridge)) {
+                sset_add(&scope->ports, port->name);
+            }
+        }
+    }
+}
+
+/* Takes in the rows that have changed, and says in 'scope' what that did. */
+static void
+read_changes(const struct host_config *hc, struct scope *scope)
+{
+    if (seqno != ovsdb_idl_get_seqno(idl)) {
+        grace_period_read(idl, own_name);
+    }
+    scope->all |= read_again;
+    read_again = false;
+    seqno = ovsdb_idl_get_seqno(idl);
+    replica_take_changes(&db, own_name, scope);
+    add_own_members(scope);
+    unused_rows_read(&db, own_name, scope);
+    dead_hosts_read(idl);
+    witness_read(idl, own_name);
+    reported_hosts_read(idl);
+    remote_ports_update(&db, own_name, instance, scope);
+    cluster_source->read(&db, scope);
+    dead_hosts_watch();
+    if (hc->has_remote) {
+        last_view_changed();
+    }
+    scope_add(&undefined, scope);
+    unread = true;
+    cluster_ports_changed(scope);       /* Somebody may have touched ours. */
+    follow_ports();             /* Nothing is decided before they are heard. */
+    alive_after = has_sign() ? MIN(alive_after, get_next_sign()) : 0;
+    seen_cfg = cluster_rows_get_cfg(idl);
+    if (seen_cfg < acted_cfg) {
+        acted_cfg = 0;          /* The database was restored. */
+    }
+}
+
 /* Reads and writes what there is to.  Only to be called when this host's ports
  * are known: those that are not there lose their rows.  Returns true if what
  * is known of other hosts has changed. */
 bool
-cluster_run(const struct host_config *hc)
+cluster_run(const struct host_config *hc, struct scope *scope)
 {
     if (!instance) {
         instance = get_instance();
@@ -526,53 +600,28 @@ cluster_run(const struct host_config *hc)
         distrust_server();
     }
     if (unproven && seqno != ovsdb_idl_get_seqno(idl)) {
-        read_again = false;
-        dirty = realise_run(false) || dirty;
+        read_again = false;     /* finish_txn() will set it. */
+        dirty = realise_run(&unwritten) || dirty;
         begin_txn(hc);
         return false;
     }
     if (outage_is_reported() && !ovsdb_idl_has_ever_connected(idl)) {
         read_again = false;
-        dirty = realise_run(false) || dirty;
-        return last_view_load();
+        dirty = realise_run(&unwritten) || dirty;
+        return scope->all = last_view_load();
     }
 
     bool changed = (read_again || seqno != ovsdb_idl_get_seqno(idl)
                     || last_policy_is_stale());
     if (changed) {
-        if (seqno != ovsdb_idl_get_seqno(idl)) {
-            grace_period_read(idl, own_name);
-        }
-        read_again = false;
-        seqno = ovsdb_idl_get_seqno(idl);
-        dirty = true;           /* Somebody may have touched ours. */
-        dead_hosts_read(idl);
-        witness_read(idl, own_name);
-        reported_hosts_read(idl);
-        remote_ports_update(idl, own_name, instance);
-        cluster_source->read(idl);
-        dead_hosts_watch();
-        if (hc->has_remote) {
-            last_view_changed();
-        }
-        ports_changed = true;   /* This host may be in other switches. */
-        unread = true;
-        follow_ports();         /* Nothing is decided before they are heard. */
-        alive_after = has_sign() ? MIN(alive_after, get_next_sign()) : 0;
-        seen_cfg = cluster_rows_get_cfg(idl);
-        if (seen_cfg < acted_cfg) {
-            acted_cfg = 0;      /* The database was restored. */
-        }
+        read_changes(hc, scope);
     }
-    if (cluster_is_complete() && !txn) {
-        changed = host_claim_run(idl, hc, instance) || changed;
+    if (cluster_is_complete() && !txn && host_claim_run(idl, hc, instance)) {
+        changed = scope->all = true;
     }
     /* What is decided by others' rows waits until all are there. */
-    undecided = undecided || changed;
-    if (undecided && cluster_is_complete()) {
-        undecided = false;
-        changed = true;
-    }
+    changed = changed || (undecided && cluster_is_complete());
+    undecided = !cluster_is_complete();
     witness_run();
     save_view(false);
     follow_definitions();
@@ -652,7 +701,7 @@ cluster_withdraw(void)
         txn = ovsdb_idl_txn_create(idl);
         cluster_rows_delete(idl, own_name);
         if (cluster_is_complete()) {
-            unused_rows_collect(idl, own_name, true);
+            unused_rows_collect(&db, own_name, &scope_of_all, true);
         }
         status = commit_until(deadline);
     }

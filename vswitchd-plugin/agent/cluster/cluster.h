@@ -22,32 +22,38 @@
 
 #include <stdbool.h>
 
+#include "agent/util/scope.h"
+
 struct host_config;
 struct ovsdb_idl;
 struct ovsdb_idl_txn;
+struct replica;
 
 /* What the layers above contribute to this host's rows. */
 struct cluster_source {
     const struct host_key *key;     /* This host's secret. */
     const struct hmap *ports;       /* This host's "struct port"s. */
     struct port *(*find_port)(const char *name);    /* NULL if none. */
+    struct selection (*select_ports)(const struct scope *);
+    void (*add_gid_sharers)(struct scope *);
 
     /* Rows that other layers own.  run() returns true if they need a write,
      * which sync() then adds to the transaction. */
     bool (*run)(void);
     void (*wait)(void);
     void (*sync)(struct ovsdb_idl *, struct ovsdb_idl_txn *, const char *host);
-    void (*read)(const struct ovsdb_idl *);     /* After each change. */
+    void (*read)(const struct replica *, const struct scope *changed);
 };
 
 /* Set once, by observers_init(). */
 extern const struct cluster_source *cluster_source;
 
-bool cluster_run(const struct host_config *);
+bool cluster_run(const struct host_config *, struct scope *changed);
 void cluster_read_again(void);
 void cluster_reconnect(void);
 void cluster_wait(void);
-void cluster_ports_changed(void);
+void cluster_ports_changed(const struct scope *);
+void cluster_port_changed(const char *name);
 void cluster_withdraw(void);
 void cluster_destroy(void);
 

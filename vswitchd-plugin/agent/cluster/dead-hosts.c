@@ -13,6 +13,7 @@
 #include "agent/cluster/reported-hosts.h"
 #include "agent/port/port.h"
 #include "agent/util/history.h"
+#include "agent/util/scope.h"
 #include "openvswitch/poll-loop.h"
 #include "openvswitch/shash.h"
 #include "openvswitch/vlog.h"
@@ -178,7 +179,7 @@ dead_hosts_watch(void)
         if (!sset_contains(names, node->name)) {
             free(node->data);
             shash_delete(&watched, node);
-            cluster_ports_changed();    /* Its row need not be seen. */
+            cluster_read_again();       /* Without its verdict and row. */
         }
     }
     SSET_FOR_EACH (name, names) {
@@ -188,7 +189,7 @@ dead_hosts_watch(void)
             w->since = time_msec();
             w->unheard = fresh;
             shash_add(&watched, name, w);
-            cluster_ports_changed();
+            cluster_ports_changed(&scope_of_all);
         }
     }
     fresh = fresh && !cluster_is_complete();

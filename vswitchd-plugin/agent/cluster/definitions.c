@@ -9,18 +9,19 @@
 #include <string.h>
 
 #include "agent/cluster/claims.h"
+#include "agent/cluster/replica.h"
 #include "base/text.h"
 #include "common/definition.h"
 #include "common/port-options.h"
 #include "common/roce-options.h"
 #include "openvswitch/dynamic-string.h"
-#include "openvswitch/shash.h"
 #include "ovsdb/pvrdma-idl.h"
 #include "util.h"
 #include "uuid.h"
 
 static struct definitions current = {
     .bridges = SSET_INITIALIZER(&current.bridges),
+    .all = PORT_MAP_INITIALIZER(&current.all),
 };
 
 const struct definitions *
@@ -29,30 +30,43 @@ definitions_get(void)
     return &current;
 }
 
+static void
+definition_destroy(void *d_)
+{
+    struct definition *d = d_;
+
+    free(d->name);
+    free(d->bridge);
+    smap_destroy(&d->options);
+    free(d->path);
+    free(d->peers);
+    free(d->domain);
+    free(d->mistake);
+    free(d->failure);
+    free(d->stray_host);
+    free(d);
+}
+
 void
 definitions_clear(void)
 {
-    for (size_t i = 0; i < current.n; i++) {
-        struct definition *d = current.all[i];
-
-        free(d->name);
-        free(d->bridge);
-        smap_destroy(&d->options);
-        free(d->path);
-        free(d->peers);
-        free(d->domain);
-        free(d->mistake);
-        free(d->failure);
-        free(d->stray_host);
-        free(d);
-    }
-    free((void *) current.all);
+    port_map_drop(&current.all, &scope_of_all, definition_destroy);
     free(current.host);
     free(current.source);
-    current.all = NULL;
     current.host = current.source = NULL;
-    current.n = current.allocated = 0;
     sset_clear(&current.bridges);
+}
+
+/* Has an operator added 'host' to the switch 'row'? */
+static bool
+has_host(const struct pvrec_switch *row, const char *host)
+{
+    for (size_t i = 0; i < row->n_hosts && !row->created_by[0]; i++) {
+        if (!strcmp(row->hosts[i], host)) {
+            return true;
+        }
+    }
+    return false;
 }
 
 /* Adds the names of the switches that 'host' was added to to 'names'. */
@@ -63,34 +77,39 @@ definitions_add_switches(const struct ovsdb_idl *idl, const char *host,
     const struct pvrec_switch *row;
 
     PVREC_SWITCH_FOR_EACH (row, idl) {
-        for (size_t i = 0; i < row->n_hosts && !row->created_by[0]; i++) {
-            if (!strcmp(row->hosts[i], host)) {
-                sset_add(names, row->name);
-            }
+        if (has_host(row, host)) {
+            sset_add(names, row->name);
         }
     }
 }
 
-/* Appends a definition.  The caller initializes its options. */
+/* Adds a definition.  The caller initializes its options. */
 static struct definition *
 append(const char *name, const char *bridge, const char *type)
 {
-    if (current.n == current.allocated) {
-        current.all = (struct definition **) x2nrealloc(
-            (void *) current.all, &current.allocated, sizeof(void *));
-    }
     struct definition *d = xmalloc(sizeof *d);
 
-    current.all[current.n++] = d;
     *d = (struct definition) { .name = xstrdup(name), .type = type,
                                .bridge = xstrdup(bridge) };
+    port_map_add(&current.all, bridge, name, d);
     return d;
 }
 
-static char *
-scoped_key(const char *bridge, const char *name)
+/* Returns NULL if the port 'row' has no group, or that does not exist. */
+static const struct pvrec_port_group *
+find_group(const struct replica *db, const struct pvrec_port *row)
 {
-    return xasprintf("%s\t%s", bridge, name);
+    const struct pvrec_port_group *group = NULL;
+
+    if (row->port_group) {
+        SELECTION_FOR_EACH (group, replica_find(db, REPLICA_GROUPS,
+                                                row->port_group)) {
+            if (!strcmp(group->switch_, row->switch_)) {
+                break;
+            }
+        }
+    }
+    return group;
 }
 
 static bool
@@ -100,20 +119,14 @@ is_listed(const struct pvrec_port *row)
 }
 
 static void
-add_port(const struct pvrec_port *row, const struct shash *groups)
+add_port(const struct replica *db, const struct pvrec_port *row)
 {
     struct definition *d = append(row->name, row->switch_, "pvrdma");
-    const struct pvrec_port_group *group = NULL;
+    const struct pvrec_port_group *group = find_group(db, row);
     struct ds peers = DS_EMPTY_INITIALIZER;
 
     if (strcmp(row->requested_host, current.host) != 0 && !is_listed(row)) {
         d->stray_host = xstrdup(row->requested_host);
-    }
-    if (row->port_group) {
-        char *key = scoped_key(row->switch_, row->port_group);
-
-        group = shash_find_data(groups, key);
-        free(key);
     }
     d->path = nullable_xstrdup(definition_merge(group ? &group->options : NULL,
                                                 &row->options, &d->options));
@@ -146,56 +159,45 @@ add_port(const struct pvrec_port *row, const struct shash *groups)
     }
 }
 
-/* Adds the key of each other host of each switch to 'others'. */
 static void
-find_other_hosts(const struct ovsdb_idl *idl, struct sset *others)
+read_bridges(const struct replica *db, const struct scope *scope)
 {
     const struct pvrec_switch *row;
+    const char *name;
 
-    PVREC_SWITCH_FOR_EACH (row, idl) {
-        for (size_t i = 0; i < row->n_hosts; i++) {
-            if (strcmp(row->hosts[i], current.host) != 0) {
-                sset_add_and_free(others, scoped_key(row->name,
-                                                     row->hosts[i]));
-            }
+    SSET_FOR_EACH (name, &scope->switches) {
+        sset_find_and_delete(&current.bridges, name);
+    }
+    SELECTION_FOR_EACH (row, replica_select(db, REPLICA_SWITCHES, scope)) {
+        if (has_host(row, current.host)) {
+            sset_add(&current.bridges, row->name);
         }
     }
 }
 
 static void
-read_ports(const struct ovsdb_idl *idl)
+read_ports(const struct replica *db, const struct scope *scope)
 {
-    struct shash groups = SHASH_INITIALIZER(&groups);
-    struct sset others = SSET_INITIALIZER(&others);
-    const struct pvrec_port_group *group;
     const struct pvrec_port *row;
 
-    PVREC_PORT_GROUP_FOR_EACH (group, idl) {
-        shash_add_nocopy(&groups, scoped_key(group->switch_, group->name),
-                         group);
-    }
-    find_other_hosts(idl, &others);
-    PVREC_PORT_FOR_EACH (row, idl) {
+    SELECTION_FOR_EACH (row, replica_select(db, REPLICA_PORTS, scope)) {
         if (!row->created_by[0] && row->requested_host
-            && sset_contains(&current.bridges, row->switch_)) {
-            char *key = scoped_key(row->switch_, row->requested_host);
-
-            if (!sset_contains(&others, key) || is_listed(row)) {
-                add_port(row, &groups);
-            }
-            free(key);
+            && sset_contains(&current.bridges, row->switch_)
+            && (!strcmp(row->requested_host, current.host) || is_listed(row)
+                || !has_host(replica_find_switch(db, row->switch_),
+                             row->requested_host))) {
+            add_port(db, row);
         }
     }
-    sset_destroy(&others);
-    shash_destroy(&groups);
 }
 
 static void
-read_uplinks(const struct ovsdb_idl *idl)
+read_uplinks(const struct replica *db, const struct scope *scope)
 {
     const struct pvrec_uplink_definition *row;
 
-    PVREC_UPLINK_DEFINITION_FOR_EACH (row, idl) {
+    SELECTION_FOR_EACH (row, replica_select(db, REPLICA_UPLINK_DEFINITIONS,
+                                            scope)) {
         if (!strcmp(row->host, current.host)
             && sset_contains(&current.bridges, row->switch_)) {
             struct definition *d = append(
@@ -209,29 +211,34 @@ read_uplinks(const struct ovsdb_idl *idl)
     }
 }
 
-/* Replaces the definitions by those that 'idl' has for 'host'.  Returns false
- * if there were none and are none, in the same database. */
+/* Replaces the definitions in 'scope' by those that 'db' has for 'host', and
+ * all if they came from another source.  Returns false if there were none and
+ * are none, in the same database. */
 bool
-definitions_read(const struct ovsdb_idl *idl, const char *host)
+definitions_read(const struct replica *db, const char *host,
+                 struct scope *scope)
 {
-    const struct pvrec_global *global = pvrec_global_first(idl);
+    const struct pvrec_global *global = pvrec_global_first(db->idl);
     char *source = (global
                     ? xasprintf("%s/"UUID_FMT, host,
                                 UUID_ARGS(&global->header_.uuid))
                     : NULL);
-    bool changed = (!sset_is_empty(&current.bridges)
-                    || !nullable_string_is_equal(source, current.source));
+    bool is_other = !nullable_string_is_equal(source, current.source);
+    bool had_some = !sset_is_empty(&current.bridges);
 
-    definitions_clear();
+    scope->all |= is_other;
+    if (scope->all) {
+        sset_clear(&current.bridges);
+    }
+    port_map_drop(&current.all, scope, definition_destroy);
+    free(current.host);
+    free(current.source);
     current.host = xstrdup(host);
     current.source = source;
     if (source) {
-        definitions_add_switches(idl, host, &current.bridges);
+        read_bridges(db, scope);
+        read_ports(db, scope);
+        read_uplinks(db, scope);
     }
-    if (sset_is_empty(&current.bridges)) {
-        return changed;
-    }
-    read_ports(idl);
-    read_uplinks(idl);
-    return true;
+    return is_other || had_some || !sset_is_empty(&current.bridges);
 }

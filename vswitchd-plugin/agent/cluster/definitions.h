@@ -22,10 +22,12 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "agent/util/port-map.h"
 #include "smap.h"
 #include "sset.h"
 
 struct ovsdb_idl;
+struct replica;
 
 /* A port or an uplink. */
 struct definition {
@@ -49,13 +51,13 @@ struct definitions {
     char *source;               /* "HOST/UUID of the Global row"; NULL if no
                                  * database with definitions was read. */
     struct sset bridges;        /* The switches that list this host. */
-    struct definition **all;    /* Their ports and uplinks on this host. */
-    size_t n, allocated;        /* Of 'all'. */
+    struct port_map all;        /* Their ports and uplinks on this host. */
 };
 
 void definitions_add_switches(const struct ovsdb_idl *, const char *host,
                               struct sset *names);
-bool definitions_read(const struct ovsdb_idl *, const char *host);
+bool definitions_read(const struct replica *, const char *host,
+                      struct scope *);
 const struct definitions *definitions_get(void);
 void definitions_clear(void);
 

@@ -9,9 +9,11 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "agent/cluster/cluster.h"
 #include "agent/cluster/logical-ports.h"
 #include "agent/cluster/ownership.h"
 #include "agent/port/port.h"
+#include "agent/util/scope.h"
 #include "common/definition.h"
 #include "common/nqn.h"
 #include "dirs.h"
@@ -33,38 +35,47 @@ static const char *const prefixes[N_RIGHTS] = {
     [DECLARED] = "host-nqns/", [HOSTS] = "host-nqn", [USED] = "used-nqns/",
 };
 
-/* An array of N_RIGHTS ssets of owners, for each NQN in its clean form. */
-static struct shash owners = SHASH_INITIALIZER(&owners);
+/* By host, a shash of what its row says: an array of N_RIGHTS ssets of owners,
+ * for each NQN in its clean form. */
+static struct shash hosts = SHASH_INITIALIZER(&hosts);
 
 void
-host_nqns_clear(void)
+host_nqns_forget(const struct scope *scope)
 {
     const struct shash_node *node = NULL;
+    struct shash_node *host = NULL;
 
-    SHASH_FOR_EACH (node, &owners) {
-        for (int i = 0; i < N_RIGHTS; i++) {
-            sset_destroy(&((struct sset *) node->data)[i]);
+    SELECTION_FOR_EACH (host, scope_select(scope, &scope->hosts, &hosts)) {
+        struct shash *owners = host->data;
+
+        SHASH_FOR_EACH (node, owners) {
+            for (int i = 0; i < N_RIGHTS; i++) {
+                sset_destroy(&((struct sset *) node->data)[i]);
+            }
         }
+        shash_destroy_free_data(owners);
+        free(owners);
+        shash_delete(&hosts, host);
     }
-    shash_clear_free_data(&owners);
 }
 
 static void
-add_owner(const char *list, enum right right, const char *owner)
+add_owner(struct shash *owners, const char *list, enum right right,
+          const char *owner)
 {
     const char *nqn = NULL;
     struct sset nqns;
 
     sset_from_delimited_string(&nqns, list, ",");
     SSET_FOR_EACH (nqn, &nqns) {
-        struct sset *sets = shash_find_data(&owners, nqn);
+        struct sset *sets = shash_find_data(owners, nqn);
 
         if (!sets) {
             sets = xmalloc(N_RIGHTS * sizeof *sets);
             for (int i = 0; i < N_RIGHTS; i++) {
                 sset_init(&sets[i]);
             }
-            shash_add(&owners, nqn, sets);
+            shash_add(owners, nqn, sets);
         }
         sset_add(&sets[right], owner);
     }
@@ -79,23 +90,37 @@ skip(const char *key, enum right right)
     return strncmp(key, prefixes[right], n) ? NULL : key + n;
 }
 
-void
-host_nqns_read(const struct ovsdb_idl *idl)
+static void
+read_host(const struct pvrec_host *host)
 {
-    const struct pvrec_host *host = NULL;
+    struct shash *owners = xmalloc(sizeof *owners);
     const struct smap_node *node = NULL;
 
-    host_nqns_clear();
+    shash_init(owners);
+    shash_add(&hosts, host->name, owners);
+    SMAP_FOR_EACH (node, &host->features) {
+        if (skip(node->key, DECLARED)) {
+            add_owner(owners, node->value, DECLARED,
+                      skip(node->key, DECLARED));
+        } else if (skip(node->key, USED)) {
+            add_owner(owners, node->value + strcspn(node->value, ","), USED,
+                      skip(node->key, USED));
+        } else if (!strcmp(node->key, prefixes[HOSTS])) {
+            add_owner(owners, node->value, HOSTS, host->name);
+        }
+    }
+}
+
+/* Reads the hosts in 'scope' anew. */
+void
+host_nqns_read(const struct ovsdb_idl *idl, const struct scope *scope)
+{
+    const struct pvrec_host *host = NULL;
+
+    host_nqns_forget(scope);
     PVREC_HOST_FOR_EACH (host, idl) {
-        SMAP_FOR_EACH (node, &host->features) {
-            if (skip(node->key, DECLARED)) {
-                add_owner(node->value, DECLARED, skip(node->key, DECLARED));
-            } else if (skip(node->key, USED)) {
-                add_owner(node->value + strcspn(node->value, ","), USED,
-                          skip(node->key, USED));
-            } else if (!strcmp(node->key, prefixes[HOSTS])) {
-                add_owner(node->value, HOSTS, host->name);
-            }
+        if (scope->all || sset_contains(&scope->hosts, host->name)) {
+            read_host(host);
         }
     }
 }
@@ -148,7 +173,8 @@ put_declared(struct ds *list, const struct port *port)
     }
 }
 
-static void
+/* Returns true if the port has any. */
+static bool
 add_port(struct port *port, const struct smap *old, struct smap *features)
 {
     char *declared = xasprintf("%s%s/%s", prefixes[DECLARED], port->bridge,
@@ -171,17 +197,22 @@ add_port(struct port *port, const struct smap *old, struct smap *features)
     if (port->host_nqns) {
         smap_add_format(features, used, "%s%s", id, port->host_nqns);
     }
+
+    bool has_any = list.length || port->host_nqns;
     ds_destroy(&list);
     free(declared);
     free(used);
     free(id);
+    return has_any;
 }
 
-/* 'old' has the features that the database has now. */
+/* 'old' has the features that the database has now.  Ports outside 'changed'
+ * that had no NQN the last time have none. */
 void
-host_nqns_add_features(const struct hmap *ports, const struct smap *old,
+host_nqns_add_features(const struct scope *changed, const struct smap *old,
                        struct smap *features)
 {
+    static struct scope with_nqns = SCOPE_INITIALIZER(&with_nqns, false);
     struct ds list = DS_EMPTY_INITIALIZER;
     struct port *port = NULL;
 
@@ -190,8 +221,14 @@ host_nqns_add_features(const struct hmap *ports, const struct smap *old,
         smap_add(features, prefixes[HOSTS], ds_cstr(&list));
     }
     ds_destroy(&list);
-    HMAP_FOR_EACH (port, node, ports) {
-        add_port(port, old, features);
+    scope_add(&with_nqns, changed);
+
+    struct selection ports = cluster_source->select_ports(&with_nqns);
+    scope_uninit(&with_nqns);
+    SELECTION_FOR_EACH (port, ports) {
+        if (add_port(port, old, features)) {
+            sset_add(&with_nqns.ports, port->name);
+        }
     }
 }
 
@@ -247,14 +284,20 @@ host_nqns_check(const struct hmap *ports, const char *bridge, const char *port,
                 const char *nqn)
 {
     char *clean = nqn_clean(nqn), *asker = xasprintf("%s/%s", bridge, port);
-    const struct sset *known = shash_find_data(&owners, clean);
+    const struct shash_node *host = NULL;
     struct sset sets[N_RIGHTS];
 
     for (int i = 0; i < N_RIGHTS; i++) {
-        if (known) {
-            sset_clone(&sets[i], &known[i]);
-        } else {
-            sset_init(&sets[i]);
+        sset_init(&sets[i]);
+    }
+    SHASH_FOR_EACH (host, &hosts) {
+        const struct sset *known = shash_find_data(host->data, clean);
+        const char *owner = NULL;
+
+        for (int i = 0; known && i < N_RIGHTS; i++) {
+            SSET_FOR_EACH (owner, &known[i]) {
+                sset_add(&sets[i], owner);
+            }
         }
     }
     if (clean[0]) {

@@ -30,14 +30,15 @@
 struct hmap;
 struct ovsdb_idl;
 struct port;
+struct scope;
 struct smap;
 
-void host_nqns_read(const struct ovsdb_idl *);
-void host_nqns_clear(void);
+void host_nqns_read(const struct ovsdb_idl *, const struct scope *);
+void host_nqns_forget(const struct scope *);
+void host_nqns_add_features(const struct scope *, const struct smap *old,
+                            struct smap *features);
 
 /* 'ports' are this host's. */
-void host_nqns_add_features(const struct hmap *ports, const struct smap *old,
-                            struct smap *features);
 char *host_nqns_check(const struct hmap *ports, const char *bridge,
                       const char *port, const char *nqn);
 

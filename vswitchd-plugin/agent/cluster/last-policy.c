@@ -13,6 +13,7 @@
 #include "agent/cluster/cluster.h"
 #include "agent/cluster/logical-ports.h"
 #include "agent/cluster/policy-rules.h"
+#include "agent/cluster/replica.h"
 #include "agent/config/audit.h"
 #include "agent/config/complaints.h"
 #include "agent/config/host-config.h"
@@ -54,6 +55,9 @@ static bool forget;             /* Are inherited rules to be dropped? */
 static bool holding;            /* Was a port held since the last update? */
 static long long int warn_at = LLONG_MAX;       /* Of the hold. */
 
+/* What has changed since the policy was last read. */
+static struct scope unread = SCOPE_INITIALIZER(&unread, true);
+
 /* Ports of this host whose list of peers was removed from the database. */
 static struct sset opened = SSET_INITIALIZER(&opened);
 
@@ -74,6 +78,8 @@ drop_state(void)
     sset_clear(&switches);
     sset_clear(&opened);
     logical_ports_clear();
+    scope_uninit(&unread);
+    unread.all = true;
 }
 
 /* Puts the policy in 'json', the object of a file, in force.  Returns false,
@@ -124,7 +130,7 @@ handle_forget(struct unixctl_conn *conn, int argc OVS_UNUSED,
     VLOG_INFO("%s", reply);
     appctl_reply(conn, reply);
     free(reply);
-    forget = stale = true;
+    forget = stale = unread.all = true;
     poll_immediate_wake();
 }
 
@@ -166,7 +172,7 @@ leave(void)
          "are lifted; external_ids:pvrdma-remote joins a cluster", n);
     drop_state();
     state_writer_put(STATE_FILE_POLICY, NULL);
-    complaints_begin(COMPLAINTS_CLUSTER);
+    complaints_begin(COMPLAINTS_CLUSTER, &scope_of_all);
     complaints_end();
 }
 
@@ -193,29 +199,38 @@ last_policy_configure(bool has_remote_)
     }
 }
 
+/* Returns the member 'name' of the state, with 'rules' for 'scope'. */
+static struct json *
+replace(const char *name, const struct scope *scope, struct json *rules)
+{
+    return policy_rules_replace(state_file_member(state, name, JSON_OBJECT),
+                                scope, rules);
+}
+
 /* Applies each rule in the member 'from' of the state for which the database
  * has no value, and returns those rules. */
 static struct json *
-inherit(const char *from)
+inherit(const char *from, const struct scope *scope)
 {
     struct json *inherited = json_object_create();
     const struct shash_node *node;
 
     SHASH_FOR_EACH (node, get_rules(from)) {
-        if (!forget && policy_rule_apply(node->name, node->data)) {
+        if (!forget && policy_rule_is_in(node->name, scope)
+            && policy_rule_apply(node->name, node->data)) {
             json_object_put(inherited, node->name, json_clone(node->data));
         }
     }
-    return inherited;
+    return replace(from, scope, inherited);
 }
 
 /* A Switch whose pvrdma-path has a wrong value keeps the last good one. */
 static void
-keep_pins(const struct ovsdb_idl *idl)
+keep_pins(const struct replica *db, const struct scope *scope)
 {
     const struct pvrec_switch *sw;
 
-    PVREC_SWITCH_FOR_EACH (sw, idl) {
+    SELECTION_FOR_EACH (sw, replica_select(db, REPLICA_SWITCHES, scope)) {
         char *key = xasprintf("path\t%s\t", sw->name);
         const struct json *old = shash_find_data(get_rules("rules"), key);
 
@@ -230,11 +245,11 @@ keep_pins(const struct ovsdb_idl *idl)
 /* A port whose row was deleted keeps its peers until it is deleted here too,
  * or has a new row. */
 static void
-keep_deleted(void)
+keep_deleted(const struct scope *scope)
 {
     const struct port *port;
 
-    HMAP_FOR_EACH (port, node, cluster_source->ports) {
+    SELECTION_FOR_EACH (port, cluster_source->select_ports(scope)) {
         if (!logical_port_lookup(port->bridge, port->name)) {
             char *key = xasprintf("peers\t%s\t%s", port->bridge, port->name);
             const struct json *old = shash_find_data(get_rules("rules"), key);
@@ -249,12 +264,18 @@ keep_deleted(void)
 
 /* Complains of this host's ports that lost their list of peers. */
 static void
-find_opened(const struct json *rules)
+find_opened(const struct json *rules, const struct scope *scope)
 {
     struct sset still = SSET_INITIALIZER(&still);
     const struct port *port;
+    const char *name;
 
-    HMAP_FOR_EACH (port, node, cluster_source->ports) {
+    SSET_FOR_EACH (name, &opened) {
+        if (!scope_has_port(scope, name)) {
+            sset_add(&still, name);
+        }
+    }
+    SELECTION_FOR_EACH (port, cluster_source->select_ports(scope)) {
         char *key = xasprintf("peers\t%s\t%s", port->bridge, port->name);
         const struct json *old = shash_find_data(get_rules("rules"), key);
         bool had_list = old && !forget && strcmp(
@@ -263,6 +284,7 @@ find_opened(const struct json *rules)
         if ((had_list || sset_contains(&opened, port->name))
             && !shash_find(json_object(rules), key)) {
             sset_add(&still, port->name);
+            complaints_set_cause(NULL, port->name);
             complaints_add(port->bridge, port->name, xasprintf(
                 "the cluster's allowed_peers of Port %s were removed, which "
                 "admits every peer: set them to \"" SETTING_NOBODY "\" to "
@@ -281,12 +303,9 @@ static struct json *
 note_switches(void)
 {
     struct json *names = json_array_create_empty();
-    const struct port *port;
 
     sset_clear(&switches);
-    HMAP_FOR_EACH (port, node, cluster_source->ports) {
-        sset_add(&switches, port->bridge);
-    }
+    port_add_switches(&switches);
 
     const char **sorted = sset_sort(&switches);
     for (size_t i = 0; i < sset_count(&switches); i++) {
@@ -310,19 +329,21 @@ save(struct json *new_state)
 /* Applies the rules of earlier databases that stay in force beside those of
  * the one called 'database', and adds them to 'new_state'. */
 static void
-inherit_rules(const char *database, struct json *new_state)
+inherit_rules(const char *database, const struct scope *scope,
+              struct json *new_state)
 {
     const struct json *old = state_file_member(state, "database", JSON_STRING);
     bool other = (old && json_string(old)[0]
                   && strcmp(json_string(old), database) != 0);
-    struct json *rules = inherit(other ? "rules" : "inherited");
-    struct json *hosts = inherit(other ? "hosts" : "inherited-hosts");
+    struct json *rules = inherit(other ? "rules" : "inherited", scope);
+    struct json *hosts = inherit(other ? "hosts" : "inherited-hosts", scope);
     size_t n = (shash_count(json_object(rules))
                 + shash_count(json_object(hosts)));
 
     json_object_put(new_state, "inherited", rules);
     json_object_put(new_state, "inherited-hosts", hosts);
     if (n) {
+        complaints_set_cause(NULL, NULL);
         complaints_add(NULL, NULL, xasprintf(
             "the Pvrdma database is empty or another one than before, and "
             "lacks %"PRIuSIZE" of the old one's restrictions, which stay in "
@@ -331,34 +352,55 @@ inherit_rules(const char *database, struct json *new_state)
     }
 }
 
-/* Takes the policy from 'idl', if that shows all that concerns this host. */
+static void
+audit(const struct replica *db, const struct scope *scope)
+{
+    const struct pvrec_switch *sw;
+    const struct pvrec_port *port;
+
+    SELECTION_FOR_EACH (sw, replica_select(db, REPLICA_SWITCHES, scope)) {
+        audit_switch(sw);
+    }
+    SELECTION_FOR_EACH (port, replica_select(db, REPLICA_PORTS, scope)) {
+        audit_port(port);
+    }
+}
+
+/* Takes the policy for 'scope' from 'db', if that shows all that concerns this
+ * host.  Widens 'scope' by what had to wait for that. */
 void
-last_policy_update(struct ovsdb_idl *idl)
+last_policy_update(const struct replica *db, struct scope *scope)
 {
     stale = !cluster_is_complete();
     if (stale) {
+        scope_add(&unread, scope);
         return;
     }
+    scope_move(scope, &unread);
 
-    const struct pvrec_global *global = pvrec_global_first(idl);
+    const struct pvrec_global *global = pvrec_global_first(db->idl);
     char *database = (global ? xasprintf(UUID_FMT,
                                          UUID_ARGS(&global->header_.uuid))
                       : xstrdup(""));
     struct json *new_state = json_object_create();
 
-    complaints_begin(COMPLAINTS_CLUSTER);
-    logical_ports_update(idl);
-    audit_cluster(idl);
-    keep_pins(idl);
-    inherit_rules(database, new_state);
-    keep_deleted();
+    complaints_begin(COMPLAINTS_CLUSTER, scope);
+    logical_ports_update(db, scope);
+    audit(db, scope);
+    keep_pins(db, scope);
+    inherit_rules(database, scope, new_state);
+    keep_deleted(scope);
 
-    struct json *rules = policy_rules_collect();
-    find_opened(rules);
+    const struct scope *wide = policy_rules_follow_groups(scope)
+                               ? &scope_of_all : scope;
+    struct json *rules = replace("rules", wide, policy_rules_collect(wide));
+    find_opened(rules, scope);
     json_object_put(new_state, STATE_FILE_VERSION_KEY,
                     json_integer_create(STATE_FILE_POLICY_VERSION));
     json_object_put(new_state, "rules", rules);
-    json_object_put(new_state, "hosts", policy_rules_collect_hosts());
+    json_object_put(new_state, "hosts",
+                    replace("hosts", scope,
+                            policy_rules_collect_hosts(scope)));
     json_object_put(new_state, "switches", note_switches());
     json_object_put(new_state, "remote", json_boolean_create(has_remote));
     json_object_put(new_state, "database",
@@ -372,6 +414,19 @@ last_policy_update(struct ovsdb_idl *idl)
     has_database = true;
     forget = holding = false;
     warn_at = LLONG_MAX;
+}
+
+/* This host's ports in 'scope' have changed, which the next update takes in:
+ * it keeps the peers of a deleted port only while the port is here. */
+void
+last_policy_follow(const struct scope *scope)
+{
+    const char *name;
+
+    unread.all |= scope->all;
+    SSET_FOR_EACH (name, &scope->ports) {
+        sset_add(&unread.ports, name);
+    }
 }
 
 /* Is last_policy_update() due even if the database has not changed? */

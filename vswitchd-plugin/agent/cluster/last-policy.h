@@ -40,7 +40,8 @@
 #include <stdbool.h>
 
 struct json;
-struct ovsdb_idl;
+struct replica;
+struct scope;
 
 void last_policy_init(void);
 void last_policy_destroy(void);
@@ -48,7 +49,8 @@ void last_policy_configure(bool has_remote);
 void last_policy_run(void);
 void last_policy_wait(void);
 
-void last_policy_update(struct ovsdb_idl *);
+void last_policy_update(const struct replica *, struct scope *);
+void last_policy_follow(const struct scope *);
 bool last_policy_is_stale(void);
 bool last_policy_inherits(void);
 bool last_policy_restore(const struct json *);

@@ -11,6 +11,7 @@
 
 #include "agent/cluster/grace-period.h"
 #include "agent/cluster/remote-ports.h"
+#include "agent/cluster/replica.h"
 #include "agent/config/state-writer.h"
 #include "common/ovs-compat.h"
 #include "common/state-file.h"
@@ -267,9 +268,13 @@ last_view_restore(const struct json *json)
     /* An IDL shows the rows of a transaction that is never committed. */
     struct ovsdb_idl *idl = ovsdb_idl_create_unconnected(&pvrec_idl_class,
                                                          true);
-    struct ovsdb_idl_txn *txn = ovsdb_idl_txn_create(idl);
+    struct scope all = SCOPE_INITIALIZER(&all, true);
+    struct replica db;
     bool valid = true;
 
+    replica_init(&db, idl);
+
+    struct ovsdb_idl_txn *txn = ovsdb_idl_txn_create(idl);
     for (size_t i = 0; valid && i < ARRAY_SIZE(tables); i++) {
         const struct json *rows = state_file_member(json, tables[i]->name,
                                                     JSON_ARRAY);
@@ -280,8 +285,9 @@ last_view_restore(const struct json *json)
         }
     }
     if (valid) {
-        remote_ports_update(idl, own_name, own_instance);
+        remote_ports_update(&db, own_name, own_instance, &all);
     }
+    scope_uninit(&all);
     ovsdb_idl_txn_destroy(txn);
     ovsdb_idl_destroy(idl);
     return valid;

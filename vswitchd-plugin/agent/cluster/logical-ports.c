@@ -10,7 +10,9 @@
 #include <string.h>
 
 #include "agent/cluster/claims.h"
+#include "agent/cluster/replica.h"
 #include "agent/config/policy.h"
+#include "agent/util/port-map.h"
 #include "base/text.h"
 #include "common/definition.h"
 #include "common/setting.h"
@@ -24,52 +26,50 @@ VLOG_DEFINE_THIS_MODULE(pvrdma_logical_ports);
 
 static struct vlog_rate_limit rl = VLOG_RATE_LIMIT_INIT(5, 5);
 
-static struct shash logical_ports = SHASH_INITIALIZER(&logical_ports);
-static bool gids_are_restricted;        /* Of any of them? */
+static struct port_map logical_ports = PORT_MAP_INITIALIZER(&logical_ports);
 static struct uuid database;            /* Its Global row, or zeros. */
 static struct shash pins = SHASH_INITIALIZER(&pins);    /* By switch. */
-
-/* Ports are known by switch and name; neither has a tab. */
-static char *
-port_key(const char *bridge, const char *port)
-{
-    return xasprintf("%s\t%s", bridge, port);
-}
 
 /* Returns what the database says of 'port', or NULL. */
 const struct logical_port *
 logical_port_lookup(const char *bridge, const char *port)
 {
-    char *key = port_key(bridge, port);
-    const struct logical_port *lp = shash_find_data(&logical_ports, key);
+    return port_map_find(&logical_ports, bridge, port);
+}
 
-    free(key);
-    return lp;
+static void
+logical_port_destroy(void *lp_)
+{
+    struct logical_port *lp = lp_;
+
+    sset_destroy(&lp->allowed_gids);
+    sset_destroy(&lp->allowed_peers);
+    sset_destroy(&lp->hosts);
+    free(lp->requested_host);
+    free(lp->group);
+    free(lp->domain);
+    free(lp);
+}
+
+static void
+forget(const struct scope *scope)
+{
+    struct shash_node *node;
+
+    port_map_drop(&logical_ports, scope, logical_port_destroy);
+    SELECTION_FOR_EACH (node, scope_select(scope, &scope->switches, &pins)) {
+        struct switch_pin *pin = node->data;
+
+        free(pin->by);
+        free(pin);
+        shash_delete(&pins, node);
+    }
 }
 
 void
 logical_ports_clear(void)
 {
-    struct shash_node *node;
-
-    SHASH_FOR_EACH (node, &logical_ports) {
-        struct logical_port *lp = node->data;
-
-        sset_destroy(&lp->allowed_gids);
-        sset_destroy(&lp->allowed_peers);
-        sset_destroy(&lp->hosts);
-        free(lp->requested_host);
-        free(lp->group);
-        free(lp->domain);
-    }
-    shash_clear_free_data(&logical_ports);
-    SHASH_FOR_EACH (node, &pins) {
-        struct switch_pin *pin = node->data;
-
-        free(pin->by);
-    }
-    shash_clear_free_data(&pins);
-    gids_are_restricted = false;
+    forget(&scope_of_all);
 }
 
 /* What operators alone decide counts in rows that are theirs.  A host can
@@ -86,13 +86,11 @@ is_operators(const char *created_by, const char *table, const char *name,
     return !created_by[0];
 }
 
-/* Returns the port that 'key', "SWITCH\tPORT", names; makes one without
- * restrictions if there is none.  'with_gids': the caller may restrict its
- * GIDs. */
+/* Returns the port; makes one without restrictions if there is none. */
 struct logical_port *
-logical_port_ensure(const char *key, bool with_gids)
+logical_port_ensure(const char *bridge, const char *port)
 {
-    struct logical_port *lp = shash_find_data(&logical_ports, key);
+    struct logical_port *lp = port_map_find(&logical_ports, bridge, port);
 
     if (!lp) {
         lp = xzalloc(sizeof *lp);
@@ -100,14 +98,13 @@ logical_port_ensure(const char *key, bool with_gids)
         sset_init(&lp->allowed_peers);
         sset_init(&lp->hosts);
         lp->vlan = -1;
-        shash_add(&logical_ports, key, lp);
+        port_map_add(&logical_ports, bridge, port, lp);
     }
-    gids_are_restricted |= with_gids;
     return lp;
 }
 
-/* Returns all "struct logical_port"s, by "SWITCH\tPORT". */
-const struct shash *
+/* Returns all "struct logical_port"s. */
+const struct port_map *
 logical_ports_get_all(void)
 {
     return &logical_ports;
@@ -134,9 +131,9 @@ add_items(struct sset *list, char *const items[], size_t n)
  * that has made the port by hand. */
 static void
 add_hosts(struct logical_port *lp, const struct pvrec_port *row,
-          const struct shash *switches)
+          const struct replica *db)
 {
-    const struct pvrec_switch *sw = shash_find_data(switches, row->switch_);
+    const struct pvrec_switch *sw = replica_find_switch(db, row->switch_);
 
     sset_add_array(&lp->hosts, row->hosts, row->n_hosts);
     if (sw && sw->n_hosts && !sw->created_by[0]
@@ -150,12 +147,10 @@ add_hosts(struct logical_port *lp, const struct pvrec_port *row,
 }
 
 static void
-add_row(const struct pvrec_port *row, const struct shash *switches)
+add_row(const struct pvrec_port *row, const struct replica *db)
 {
-    char *key = port_key(row->switch_, row->name);
-    struct logical_port *lp = logical_port_ensure(key, false);
+    struct logical_port *lp = logical_port_ensure(row->switch_, row->name);
 
-    free(key);
     lp->namespace_id = row->namespace_;
     if (!is_operators(row->created_by, "Port", row->name,
                       row->n_vlan || row->requested_host || row->n_hosts
@@ -166,7 +161,7 @@ add_row(const struct pvrec_port *row, const struct shash *switches)
     free(lp->requested_host);
     lp->requested_host = nullable_xstrdup(row->requested_host);
     if (row->n_hosts) {
-        add_hosts(lp, row, switches);
+        add_hosts(lp, row, db);
     }
     free(lp->group);
     lp->group = nullable_xstrdup(row->port_group);
@@ -177,7 +172,6 @@ add_row(const struct pvrec_port *row, const struct shash *switches)
     lp->definition_id = definition_get_id(&row->external_ids, row->namespace_);
     add_items(&lp->allowed_gids, row->allowed_gids, row->n_allowed_gids);
     add_items(&lp->allowed_peers, row->allowed_peers, row->n_allowed_peers);
-    gids_are_restricted |= row->n_allowed_gids > 0;
 }
 
 /* Demands 'path' of all pairs of 'bridge', which has no such demand yet. */
@@ -217,25 +211,23 @@ switch_pin_lookup(const char *bridge)
     return shash_find_data(&pins, bridge);
 }
 
-/* Reads all of them anew from 'idl'. */
+/* Reads the ports and switches in 'scope' anew.  Ports borrow from their
+ * switch, so 'scope' must have all ports of its switches. */
 void
-logical_ports_update(struct ovsdb_idl *idl)
+logical_ports_update(const struct replica *db, const struct scope *scope)
 {
-    struct shash switches = SHASH_INITIALIZER(&switches);
+    const struct pvrec_global *global = pvrec_global_first(db->idl);
     const struct pvrec_switch *sw;
     const struct pvrec_port *row;
 
-    const struct pvrec_global *global = pvrec_global_first(idl);
     database = global ? global->header_.uuid : UUID_ZERO;
-    logical_ports_clear();
-    PVREC_SWITCH_FOR_EACH (sw, idl) {
+    forget(scope);
+    SELECTION_FOR_EACH (sw, replica_select(db, REPLICA_SWITCHES, scope)) {
         add_pin(sw);
-        shash_add(&switches, sw->name, sw);
     }
-    PVREC_PORT_FOR_EACH (row, idl) {
-        add_row(row, &switches);
+    SELECTION_FOR_EACH (row, replica_select(db, REPLICA_PORTS, scope)) {
+        add_row(row, db);
     }
-    shash_destroy(&switches);
 }
 
 /* These three take NULL for 'lp'. */
@@ -275,13 +267,6 @@ logical_port_get_peers(const struct logical_port *lp)
     return (lp && !sset_is_empty(&lp->allowed_peers)
             && !sset_contains(&lp->allowed_peers, SETTING_EVERYBODY)
             ? &lp->allowed_peers : NULL);
-}
-
-/* Is there any port that may have certain GIDs only? */
-bool
-logical_ports_restrict_gids(void)
-{
-    return gids_are_restricted;
 }
 
 /* May the port have 'gid', which is in its one form? */

@@ -12,7 +12,7 @@
  * A host whose port is in another VLAN, or has other GIDs, does not get the
  * port: it says so itself, and no other host believes it.
  *
- * Place: remote-ports.c has it made anew with everything else, and asks
+ * Place: remote-ports.c has it follow the changes, and asks
  * which bindings count; registry.c holds this host's own ports against
  * it.
  *
@@ -26,7 +26,9 @@
 #include "sset.h"
 #include "wire/port-msg.h"
 
-struct ovsdb_idl;
+struct port_map;
+struct replica;
+struct scope;
 struct shash;
 
 struct logical_port {
@@ -49,12 +51,13 @@ struct switch_pin {
     char *by;                   /* "Switch dvs0". */
 };
 
-void logical_ports_update(struct ovsdb_idl *);
+void logical_ports_update(const struct replica *, const struct scope *);
 void logical_ports_clear(void);
 
-struct logical_port *logical_port_ensure(const char *key, bool with_gids);
+struct logical_port *logical_port_ensure(const char *bridge,
+                                         const char *port);
 void switch_pin_add(const char *bridge, enum port_path);
-const struct shash *logical_ports_get_all(void);
+const struct port_map *logical_ports_get_all(void);
 const struct shash *switch_pins_get_all(void);
 
 const struct logical_port *logical_port_lookup(const char *bridge,
@@ -65,7 +68,6 @@ bool logical_port_supersedes(const struct logical_port *, uint64_t id,
                              const char *mark);
 bool logical_port_follows_vm(const struct logical_port *);
 bool logical_port_lists_host(const struct logical_port *, const char *host);
-bool logical_ports_restrict_gids(void);
 bool logical_port_allows_gid(const struct logical_port *, const char *gid);
 char *logical_port_check(const struct logical_port *, const char *name,
                          uint16_t vlan, const uint8_t (*gids)[16],

@@ -11,6 +11,7 @@
 #include "agent/cluster/definitions.h"
 #include "agent/cluster/logical-ports.h"
 #include "agent/cluster/undone.h"
+#include "agent/config/ovs-names.h"
 #include "base/text.h"
 #include "common/definition.h"
 #include "common/setting.h"
@@ -35,41 +36,31 @@ struct pass {
     struct ovsdb_idl_txn *txn;
     const struct ovsrec_open_vswitch *root;
     const struct definitions *definitions;
-    const struct simap *in_place;       /* As of the last comparison. */
+    const struct shash *outcomes;       /* Of earlier comparisons. */
+    const struct scope *scope;
     struct ovs_rows_result *result;
 
-    struct shash bridges;       /* "struct ovsrec_bridge"s by name. */
-    struct shash occupants;     /* "struct occupant"s by name. */
+    struct shash new_bridges;   /* "struct ovsrec_bridge"s by name. */
+    struct shash occupants;     /* The scope's "struct occupant"s by name. */
     struct shash chosen;        /* The "struct definition" for each name. */
 };
 
 void
-ovs_rows_result_init(struct ovs_rows_result *result)
+outcome_destroy(struct outcome *outcome)
 {
-    svec_init(&result->changes);
-    svec_init(&result->repairs);
-    smap_init(&result->reports);
-    smap_init(&result->notes);
-    simap_init(&result->in_place);
-}
-
-void
-ovs_rows_result_uninit(struct ovs_rows_result *result)
-{
-    svec_destroy(&result->changes);
-    svec_destroy(&result->repairs);
-    smap_destroy(&result->reports);
-    smap_destroy(&result->notes);
-    simap_destroy(&result->in_place);
+    smap_destroy(&outcome->reports);
+    free(outcome->note);
+    free(outcome->kept_on);
+    free(outcome);
 }
 
 /* Monitors the columns that agent/config/ovs-view.c does not. */
 void
 ovs_rows_add_columns(struct ovsdb_idl *idl)
 {
-    ovsdb_idl_add_column(idl, &ovsrec_bridge_col_external_ids);
-    ovsdb_idl_add_column(idl, &ovsrec_bridge_col_datapath_type);
-    ovsdb_idl_add_column(idl, &ovsrec_port_col_external_ids);
+    ovsdb_idl_track_add_column(idl, &ovsrec_bridge_col_external_ids);
+    ovsdb_idl_track_add_column(idl, &ovsrec_bridge_col_datapath_type);
+    ovsdb_idl_track_add_column(idl, &ovsrec_port_col_external_ids);
 }
 
 /* --- Marks and reports --- */
@@ -99,6 +90,19 @@ set_key(struct smap *map, const char *key, const char *value)
     }
 }
 
+static struct outcome *
+outcome_of(struct pass *p, const char *name)
+{
+    struct outcome *outcome = shash_find_data(&p->result->outcomes, name);
+
+    if (!outcome) {
+        outcome = xzalloc(sizeof *outcome);
+        smap_init(&outcome->reports);
+        shash_add(&p->result->outcomes, name, outcome);
+    }
+    return outcome;
+}
+
 /* Reports 'sentence', which it takes over, under "PREFIX/BRIDGE[/NAME]". */
 static void
 report(struct pass *p, const char *prefix, const char *bridge,
@@ -107,7 +111,7 @@ report(struct pass *p, const char *prefix, const char *bridge,
     char *key = xasprintf("%s/%s%s%s", prefix, bridge, name ? "/" : "",
                           name ? name : "");
 
-    smap_replace(&p->result->reports, key, sentence);
+    smap_replace(&outcome_of(p, name ? name : bridge)->reports, key, sentence);
     free(key);
     free(sentence);
 }
@@ -115,9 +119,9 @@ report(struct pass *p, const char *prefix, const char *bridge,
 static bool
 is_in_place(const struct pass *p, const char *name, uint32_t hash)
 {
-    const struct simap_node *old = simap_find(p->in_place, name);
+    const struct outcome *old = shash_find_data(p->outcomes, name);
 
-    return old && old->data == hash;
+    return old && old->is_in_place && old->hash == hash;
 }
 
 /* Records that the 'kind' of row 'name' was compared with the definition that
@@ -130,7 +134,8 @@ record(struct pass *p, const char *kind, const char *name, uint32_t hash,
     bool was_in_place = is_in_place(p, name, hash);
 
     if (!what[0] || was_in_place) {
-        simap_put(&p->result->in_place, name, hash);
+        outcome_of(p, name)->is_in_place = true;
+        outcome_of(p, name)->hash = hash;
     }
     if (what[0] && was_in_place) {
         svec_add_nocopy(&p->result->repairs, xasprintf(
@@ -145,38 +150,68 @@ record(struct pass *p, const char *kind, const char *name, uint32_t hash,
 /* --- What there is --- */
 
 static void
-add_occupant(struct pass *p, const char *name, struct occupant occupant)
+take_stock(struct pass *p)
 {
-    struct occupant *old = shash_find_data(&p->occupants, name);
+    const struct ovs_name *n;
 
-    if (!old) {
-        shash_add(&p->occupants, name, xmemdup(&occupant, sizeof occupant));
-    } else if (old->port != occupant.port) {
-        old->marked = false;
+    SELECTION_FOR_EACH (n, ovs_names_select(p->scope)) {
+        const struct named_rows *r = &n->rows;
+
+        if (r->port) {
+            const struct occupant occupant = {
+                r->bridge, r->port,
+                (r->iface && r->port->n_interfaces == 1 && !r->other_port
+                 && !strcmp(r->port->name, n->name)
+                 && get_mark(&r->iface->external_ids)),
+            };
+
+            shash_add(&p->occupants, n->name,
+                      xmemdup(&occupant, sizeof occupant));
+        }
     }
 }
 
-static void
-take_stock(struct pass *p)
+/* Returns NULL if there is none. */
+static const struct ovsrec_bridge *
+find_bridge(const struct pass *p, const char *name)
 {
-    for (size_t i = 0; i < p->root->n_bridges; i++) {
-        const struct ovsrec_bridge *br = p->root->bridges[i];
+    const struct ovs_name *n = ovs_names_lookup(name);
 
-        shash_add(&p->bridges, br->name, br);
-        for (size_t j = 0; j < br->n_ports; j++) {
-            const struct ovsrec_port *port = br->ports[j];
-            const struct occupant occupant = {
-                br, port, (port->n_interfaces == 1
-                           && !strcmp(port->name, port->interfaces[0]->name)
-                           && get_mark(&port->interfaces[0]->external_ids)),
-            };
+    return n && n->rows.namesake ? n->rows.namesake
+                                 : shash_find_data(&p->new_bridges, name);
+}
 
-            add_occupant(p, port->name, occupant);
-            for (size_t k = 0; k < port->n_interfaces; k++) {
-                add_occupant(p, port->interfaces[k]->name, occupant);
+/* Bridges and ports have one space of names here, so puts all into the ports
+ * of 'scope'.  Adds the definitions that have waited for their bridges. */
+static void
+widen(const struct pass *p, struct scope *scope)
+{
+    struct sset awaited = SSET_INITIALIZER(&awaited);
+    const struct port_map_node *node;
+    const char *name;
+
+    SSET_FOR_EACH (name, &scope->switches) {
+        sset_add(&scope->ports, name);
+    }
+    SSET_FOR_EACH (name, &scope->ports) {
+        const struct outcome *old = shash_find_data(p->outcomes, name);
+        char *key = xasprintf("bridge/%s", name);
+
+        if (sset_contains(&p->definitions->bridges, name)
+            && (!find_bridge(p, name) || !old
+                || !smap_get(&old->reports, key))) {
+            sset_add(&awaited, name);
+        }
+        free(key);
+    }
+    if (!sset_is_empty(&awaited)) {
+        PORT_MAP_FOR_EACH (node, &p->definitions->all) {
+            if (sset_contains(&awaited, node->bridge)) {
+                sset_add(&scope->ports, node->name);
             }
         }
     }
+    sset_destroy(&awaited);
 }
 
 /* --- Bridges --- */
@@ -204,14 +239,14 @@ insert_bridge(struct pass *p, const char *name)
     ovsrec_interface_set_type(insert_port(p, br, name)->interfaces[0],
                               "internal");
     ovsrec_open_vswitch_update_bridges_addvalue(p->root, br);
-    shash_add(&p->bridges, name, br);
+    shash_add(&p->new_bridges, name, br);
     return br;
 }
 
 static void
 sync_bridge(struct pass *p, const char *name)
 {
-    const struct ovsrec_bridge *br = shash_find_data(&p->bridges, name);
+    const struct ovsrec_bridge *br = find_bridge(p, name);
     const char *type = smap_get(&p->root->external_ids,
                                 "pvrdma-datapath-type");
     const char *source = p->definitions->source;
@@ -251,10 +286,12 @@ sync_bridge(struct pass *p, const char *name)
 static void
 remove_bridges(struct pass *p)
 {
-    for (size_t i = 0; i < p->root->n_bridges; i++) {
-        const struct ovsrec_bridge *br = p->root->bridges[i];
+    const struct ovs_name *n;
 
-        if (has_present_mark(p, &br->external_ids)
+    SELECTION_FOR_EACH (n, ovs_names_select(p->scope)) {
+        const struct ovsrec_bridge *br = n->rows.namesake;
+
+        if (br && has_present_mark(p, &br->external_ids)
             && !sset_contains(&p->definitions->bridges, br->name)
             && (!br->n_ports
                 || (br->n_ports == 1
@@ -401,7 +438,7 @@ choose_options(struct pass *p, const struct definition *d,
 
     char *note = definition_withhold(options, allowed, p->definitions->host);
     if (note || d->mistake) {
-        smap_add(&p->result->notes, d->name, note ? note : d->mistake);
+        outcome_of(p, d->name)->note = xstrdup(note ? note : d->mistake);
     }
     free(note);
 }
@@ -443,7 +480,7 @@ sync_definition(struct pass *p, const struct definition *d,
 
     uint32_t hash = hash_definition(p, d, &options);
     if (old && is_in_place(p, d->name, hash)) {
-        undone_note(d, hash, &options, port);
+        undone_note(d, &options, port);
     }
     sync_port_row(port, d, &what);
     sync_interface_row(iface, d, &options, &what);
@@ -485,8 +522,10 @@ belongs_here(const struct pass *p, const struct definition *d)
 static void
 choose_definitions(struct pass *p)
 {
-    for (size_t i = 0; i < p->definitions->n; i++) {
-        const struct definition *d = p->definitions->all[i];
+    const struct port_map_node *n;
+
+    SELECTION_FOR_EACH (n, port_map_select(&p->definitions->all, p->scope)) {
+        const struct definition *d = n->data;
         const struct definition *rival = shash_find_data(&p->chosen, d->name);
 
         if (belongs_here(p, d) && (!rival || is_preferred(p, d, rival))) {
@@ -506,7 +545,7 @@ find_obstacle(const struct pass *p, const struct definition *d)
     if (d->failure) {
         return xstrdup(d->failure);
     }
-    if (shash_find(&p->bridges, d->name)) {
+    if (find_bridge(p, d->name)) {
         return xasprintf("host %s has a bridge named %s; choose another name",
                          host, d->name);
     }
@@ -540,10 +579,11 @@ is_superseded(const struct pass *p, const struct occupant *o,
 static void
 sync_definitions(struct pass *p)
 {
-    for (size_t i = 0; i < p->definitions->n; i++) {
-        const struct definition *d = p->definitions->all[i];
-        const struct ovsrec_bridge *br = shash_find_data(&p->bridges,
-                                                         d->bridge);
+    const struct port_map_node *n;
+
+    SELECTION_FOR_EACH (n, port_map_select(&p->definitions->all, p->scope)) {
+        const struct definition *d = n->data;
+        const struct ovsrec_bridge *br = find_bridge(p, d->bridge);
 
         if (!belongs_here(p, d)) {
             continue;
@@ -605,37 +645,45 @@ remove_ports(struct pass *p)
                 "%s is removed: it is no longer defined on this host",
                 node->name));
         } else {
-            report(p, "bridge", o->bridge->name, NULL, xstrdup(
-                "ports that another database or host name defined are kept; "
-                "define them again, or delete them (ovs-vsctl del-port)"));
+            outcome_of(p, node->name)->kept_on = xstrdup(o->bridge->name);
         }
     }
 }
 
-/* Makes the Open_vSwitch database 'idl' what 'definitions' say, by 'txn', and
- * fills the empty 'result'.  'in_place' is from the last result. */
+/* Makes the rows of 'idl' that are in 'scope' what 'definitions' say, by
+ * 'txn', and fills the empty 'result'.  'outcomes' are from earlier results.
+ * Afterwards the ports of 'scope' are all names that were compared. */
 void
 ovs_rows_sync(struct ovsdb_idl *idl, struct ovsdb_idl_txn *txn,
               const struct definitions *definitions,
-              const struct simap *in_place, struct ovs_rows_result *result)
+              const struct shash *outcomes, struct scope *scope,
+              struct ovs_rows_result *result)
 {
     struct pass p = {
         .txn = txn, .root = ovsrec_open_vswitch_first(idl),
-        .definitions = definitions, .in_place = in_place, .result = result,
+        .definitions = definitions, .outcomes = outcomes, .scope = scope,
+        .result = result,
     };
     const char *name;
 
     if (!p.root || !definitions->host) {
+        scope->all = true;
         return;
     }
-    shash_init(&p.bridges);
+    shash_init(&p.new_bridges);
     shash_init(&p.occupants);
     shash_init(&p.chosen);
 
+    widen(&p, scope);
     take_stock(&p);
     choose_definitions(&p);
-    SSET_FOR_EACH (name, &definitions->bridges) {
-        sync_bridge(&p, name);
+
+    const struct sset *names = scope->all ? &definitions->bridges
+                                          : &scope->ports;
+    SSET_FOR_EACH (name, names) {
+        if (sset_contains(&definitions->bridges, name)) {
+            sync_bridge(&p, name);
+        }
     }
     sync_definitions(&p);
     remove_ports(&p);
@@ -643,7 +691,7 @@ ovs_rows_sync(struct ovsdb_idl *idl, struct ovsdb_idl_txn *txn,
         remove_bridges(&p);
     }
 
-    shash_destroy(&p.bridges);
+    shash_destroy(&p.new_bridges);
     shash_destroy_free_data(&p.occupants);
     shash_destroy(&p.chosen);
 }

@@ -7,8 +7,8 @@
 /* The rows of the Open_vSwitch database that realise definitions.
  * ===============================================================
  *
- * ovs_rows_sync() compares the database with the definitions, in linear time,
- * and puts the difference into a transaction.
+ * ovs_rows_sync() compares the database with the definitions, for the names
+ * in a scope, and puts the difference into a transaction.
  *
  * Each Bridge, Port and Interface that it creates has the definitions' source
  * in external_ids:pvrdma-defined.  It never changes a row without that mark,
@@ -21,30 +21,37 @@
  *
  * Thread-safety: one thread. */
 
-#include "simap.h"
+#include "openvswitch/shash.h"
 #include "smap.h"
 #include "svec.h"
 
 struct definitions;
 struct ovsdb_idl;
 struct ovsdb_idl_txn;
+struct scope;
+
+/* What became of the bridge, port or uplink with some name. */
+struct outcome {
+    struct smap reports;        /* As in Host:features; see pvrdma(5). */
+    char *note;                 /* What is not in force, or NULL. */
+    char *kept_on;              /* The bridge of a port that another source
+                                 * has defined, or NULL. */
+    bool is_in_place;           /* The definition has been realised... */
+    uint32_t hash;              /* ...that has this hash. */
+};
+
+void outcome_destroy(struct outcome *);
 
 /* What one comparison found. */
 struct ovs_rows_result {
     struct svec changes;        /* Sentences about what follows definitions. */
     struct svec repairs;        /* Sentences about drift that is put back. */
-    struct smap reports;        /* As in Host:features; see pvrdma(5). */
-    struct smap notes;          /* By port: what is not in force. */
-    struct simap in_place;      /* By name: the hash of each definition that
-                                 * has been realised. */
+    struct shash outcomes;      /* "struct outcome"s by name. */
 };
-
-void ovs_rows_result_init(struct ovs_rows_result *);
-void ovs_rows_result_uninit(struct ovs_rows_result *);
 
 void ovs_rows_add_columns(struct ovsdb_idl *);
 void ovs_rows_sync(struct ovsdb_idl *, struct ovsdb_idl_txn *,
-                   const struct definitions *, const struct simap *in_place,
-                   struct ovs_rows_result *);
+                   const struct definitions *, const struct shash *outcomes,
+                   struct scope *, struct ovs_rows_result *);
 
 #endif /* agent/cluster/ovs-rows.h */

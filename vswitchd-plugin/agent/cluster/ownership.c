@@ -9,33 +9,29 @@
 #include <string.h>
 
 #include "agent/cluster/claims.h"
+#include "agent/util/port-map.h"
 #include "common/port-terms.h"
-#include "openvswitch/shash.h"
 #include "ovsdb/pvrdma-idl.h"
 #include "smap.h"
 #include "util.h"
 
-static struct shash all = SHASH_INITIALIZER(&all);      /* By make_key(). */
+static struct port_map all = PORT_MAP_INITIALIZER(&all);
 
-static char *
-make_key(const char *bridge, const char *port)
+static void
+ownership_destroy(void *o_)
 {
-    return xasprintf("%s\t%s", bridge, port);
+    struct ownership *o = o_;
+
+    free(o->holder);
+    free(o->loss_elsewhere);
+    free(o->loss_here);
+    free(o);
 }
 
 void
-ownership_clear(void)
+ownership_forget(const struct scope *scope)
 {
-    const struct shash_node *node = NULL;
-
-    SHASH_FOR_EACH (node, &all) {
-        struct ownership *o = node->data;
-
-        free(o->holder);
-        free(o->loss_elsewhere);
-        free(o->loss_here);
-    }
-    shash_clear_free_data(&all);
+    port_map_drop(&all, scope, ownership_destroy);
 }
 
 static struct turn
@@ -97,8 +93,7 @@ ownership_read(const struct pvrec_port_binding *const bindings[],
     const struct pvrec_port_binding *own = NULL;
     struct ownership *o = xzalloc(sizeof *o);
 
-    shash_add_nocopy(&all, make_key(bindings[0]->switch_, bindings[0]->port),
-                     o);
+    port_map_add(&all, bindings[0]->switch_, bindings[0]->port, o);
     for (size_t i = 0; i < n; i++) {
         claims[i].turn = claims_get_turn(&bindings[i]->options);
     }
@@ -136,14 +131,8 @@ const struct ownership *
 ownership_lookup(const char *bridge, const char *port)
 {
     static const struct ownership none;
+    const struct ownership *o = port_map_find(&all, bridge, port);
 
-    if (shash_is_empty(&all)) {
-        return &none;
-    }
-    char *key = make_key(bridge, port);
-    const struct ownership *o = shash_find_data(&all, key);
-
-    free(key);
     return o ? o : &none;
 }
 

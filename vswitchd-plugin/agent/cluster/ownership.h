@@ -33,6 +33,7 @@
 struct claim;
 struct ovsdb_idl;
 struct pvrec_port_binding;
+struct scope;
 struct smap;
 
 /* What this host says of the port.  All zeros for other ports, but 'image'. */
@@ -65,7 +66,7 @@ turn_is_over(const struct turn *turn)
     return turn->number & 1;
 }
 
-void ownership_clear(void);
+void ownership_forget(const struct scope *);
 const struct claim *ownership_read(const struct pvrec_port_binding *const[],
                                    struct claim *, size_t n,
                                    const char *requested_host,

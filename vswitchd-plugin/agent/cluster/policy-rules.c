@@ -13,11 +13,13 @@
 #include "agent/cluster/logical-ports.h"
 #include "agent/config/policy.h"
 #include "agent/port/port.h"
+#include "agent/util/port-map.h"
 #include "common/ovs-compat.h"
 #include "common/peer-list.h"
 #include "common/value.h"
 #include "openvswitch/json.h"
 #include "openvswitch/shash.h"
+#include "openvswitch/type-props.h"
 #include "util.h"
 
 enum rule_kind {
@@ -38,20 +40,31 @@ static const char *const kind_names[] = {
     [RULE_HOSTS] = "hosts\t",
 };
 
+/* A port's group is a rule only if a list of peers names that group. */
+static struct sset named_groups = SSET_INITIALIZER(&named_groups);
+static struct port_map namings = PORT_MAP_INITIALIZER(&namings);
+
 static void
-put_rule(struct json *rules, enum rule_kind kind, const char *subject,
-         struct json *values)
+put_rule(struct json *rules, enum rule_kind kind, const char *bridge,
+         const char *port, struct json *values)
 {
-    char *key = xasprintf("%s%s%s", kind_names[kind], subject,
-                          kind == RULE_PATH ? "\t" : "");
+    char *key = xasprintf("%s%s\t%s", kind_names[kind], bridge, port);
 
     json_object_put(rules, key, values);
     free(key);
 }
 
 static void
-put_list(struct json *rules, enum rule_kind kind, const char *subject,
-         const struct sset *list)
+put_value(struct json *rules, enum rule_kind kind, const char *bridge,
+          const char *port, const char *value)
+{
+    put_rule(rules, kind, bridge, port,
+             json_array_create_1(json_string_create(value)));
+}
+
+static void
+put_list(struct json *rules, enum rule_kind kind,
+         const struct port_map_node *port, const struct sset *list)
 {
     if (sset_is_empty(list)) {
         return;
@@ -64,96 +77,151 @@ put_list(struct json *rules, enum rule_kind kind, const char *subject,
         json_array_add(values, json_string_create(sorted[i]));
     }
     free((void *) sorted);
-    put_rule(rules, kind, subject, values);
+    put_rule(rules, kind, port->bridge, port->name, values);
 }
 
 static void
-add_named_groups(struct sset *groups, const struct sset *peers)
+add_namings(const char *bridge, const char *port, const struct sset *peers)
 {
     const char *item;
 
     SSET_FOR_EACH (item, peers) {
         if (peer_list_get_group(item)) {
-            sset_add(groups, peer_list_get_group(item));
+            port_map_add(&namings, bridge, port,
+                         xstrdup(peer_list_get_group(item)));
         }
     }
 }
 
-/* A port's group is a rule only if a list of peers names that group. */
-static void
-put_groups(struct json *rules)
+/* Finds the groups that the lists of peers in 'scope' name.  Returns true if
+ * the named ones are others than before, which concerns any port's rules. */
+bool
+policy_rules_follow_groups(const struct scope *scope)
 {
     struct sset named = SSET_INITIALIZER(&named);
-    const struct shash_node *node;
+    const struct port_map_node *n;
     const struct port *port;
 
-    SHASH_FOR_EACH (node, logical_ports_get_all()) {
-        const struct logical_port *lp = node->data;
+    port_map_drop(&namings, scope, free);
+    SELECTION_FOR_EACH (n, port_map_select(logical_ports_get_all(), scope)) {
+        const struct logical_port *lp = n->data;
 
-        add_named_groups(&named, &lp->allowed_peers);
+        add_namings(n->bridge, n->name, &lp->allowed_peers);
     }
-    if (cluster_source) {
-        HMAP_FOR_EACH (port, node, cluster_source->ports) {
-            add_named_groups(&named, &port->policy.allowed_peers);
-        }
+    SELECTION_FOR_EACH (port, cluster_source->select_ports(scope)) {
+        add_namings(port->bridge, port->name, &port->policy.allowed_peers);
     }
-    SHASH_FOR_EACH (node, logical_ports_get_all()) {
-        const struct logical_port *lp = node->data;
+    PORT_MAP_FOR_EACH (n, &namings) {
+        sset_add(&named, n->data);
+    }
 
-        if (lp->group && sset_contains(&named, lp->group)) {
-            put_rule(rules, RULE_GROUP, node->name,
-                     json_array_create_1(json_string_create(lp->group)));
-        }
-    }
+    bool changed = !sset_equals(&named, &named_groups);
+    sset_swap(&named, &named_groups);
     sset_destroy(&named);
+    return changed;
 }
 
-/* Returns the rules of the kind "hosts" that are in force. */
+/* Returns the rules of the kind "hosts" that are in force in 'scope'. */
 struct json *
-policy_rules_collect_hosts(void)
+policy_rules_collect_hosts(const struct scope *scope)
 {
     struct json *rules = json_object_create();
-    const struct shash_node *node;
+    const struct port_map_node *n;
 
-    SHASH_FOR_EACH (node, logical_ports_get_all()) {
-        const struct logical_port *lp = node->data;
+    SELECTION_FOR_EACH (n, port_map_select(logical_ports_get_all(), scope)) {
+        const struct logical_port *lp = n->data;
 
         /* Each VM would otherwise repeat all hosts of its switch. */
         if (lp->has_all_hosts) {
-            put_rule(rules, RULE_HOSTS, node->name, json_array_create_1(
-                json_string_create(CLAIMS_ALL_HOSTS)));
+            put_value(rules, RULE_HOSTS, n->bridge, n->name, CLAIMS_ALL_HOSTS);
         } else {
-            put_list(rules, RULE_HOSTS, node->name, &lp->hosts);
+            put_list(rules, RULE_HOSTS, n, &lp->hosts);
         }
     }
     return rules;
 }
 
-/* Returns the other rules that are in force. */
+/* Returns the other rules that are in force in 'scope'. */
 struct json *
-policy_rules_collect(void)
+policy_rules_collect(const struct scope *scope)
 {
     struct json *rules = json_object_create();
+    const struct port_map_node *n;
     const struct shash_node *node;
 
-    SHASH_FOR_EACH (node, logical_ports_get_all()) {
-        const struct logical_port *lp = node->data;
+    SELECTION_FOR_EACH (n, port_map_select(logical_ports_get_all(), scope)) {
+        const struct logical_port *lp = n->data;
+        char vlan[INT_STRLEN(int) + 1];
 
-        put_list(rules, RULE_PEERS, node->name, &lp->allowed_peers);
-        put_list(rules, RULE_GIDS, node->name, &lp->allowed_gids);
+        put_list(rules, RULE_PEERS, n, &lp->allowed_peers);
+        put_list(rules, RULE_GIDS, n, &lp->allowed_gids);
         if (lp->vlan >= 0) {
-            put_rule(rules, RULE_VLAN, node->name, json_array_create_1(
-                json_string_create_nocopy(xasprintf("%d", lp->vlan))));
+            snprintf(vlan, sizeof vlan, "%d", lp->vlan);
+            put_value(rules, RULE_VLAN, n->bridge, n->name, vlan);
+        }
+        if (lp->group && sset_contains(&named_groups, lp->group)) {
+            put_value(rules, RULE_GROUP, n->bridge, n->name, lp->group);
         }
     }
-    SHASH_FOR_EACH (node, switch_pins_get_all()) {
+    SELECTION_FOR_EACH (node, scope_select(scope, &scope->switches,
+                                           switch_pins_get_all())) {
         const struct switch_pin *pin = node->data;
 
-        put_rule(rules, RULE_PATH, node->name, json_array_create_1(
-            json_string_create(port_path_name(pin->path))));
+        put_value(rules, RULE_PATH, node->name, "", port_path_name(pin->path));
     }
-    put_groups(rules);
     return rules;
+}
+
+/* Is the valid rule 'key' of a port or switch in 'scope'? */
+bool
+policy_rule_is_in(const char *key, const struct scope *scope)
+{
+    const char *bridge = strchr(key, '\t') + 1;
+    const char *port = strchr(bridge, '\t') + 1;
+
+    if (strncmp(key, kind_names[RULE_PATH], bridge - key) != 0) {
+        return scope_has_port(scope, port);
+    }
+    char *name = xmemdup0(bridge, port - 1 - bridge);
+    bool is_in = scope_has_switch(scope, name);
+
+    free(name);
+    return is_in;
+}
+
+/* Returns the rules of 'old' outside 'scope' together with 'new', which it
+ * takes over.  That is 'old' itself, with one more reference, if nothing has
+ * changed.  'old' may be NULL. */
+struct json *
+policy_rules_replace(const struct json *old, const struct scope *scope,
+                     struct json *new)
+{
+    const struct shash_node *node;
+    bool is_same = true;
+    size_t n = 0;
+
+    if (!old || scope->all) {
+        return new;
+    }
+    SHASH_FOR_EACH (node, json_object(old)) {
+        if (policy_rule_is_in(node->name, scope)) {
+            const struct json *now = shash_find_data(json_object(new),
+                                                     node->name);
+
+            is_same = is_same && now && json_equal(now, node->data);
+            n++;
+        }
+    }
+    if (is_same && n == shash_count(json_object(new))) {
+        json_destroy(new);
+        return json_clone(old);
+    }
+    SHASH_FOR_EACH (node, json_object(old)) {
+        if (!policy_rule_is_in(node->name, scope)) {
+            json_object_put(new, node->name, json_clone(node->data));
+        }
+    }
+    return new;
 }
 
 static bool
@@ -234,8 +302,11 @@ policy_rule_apply(const char *key, const struct json *values)
         return apply_path(&rule);
     }
 
-    struct logical_port *lp = logical_port_ensure(rule.subject,
-                                                  rule.kind == RULE_GIDS);
+    const char *tab = strchr(rule.subject, '\t');
+    char *bridge = xmemdup0(rule.subject, tab - rule.subject);
+    struct logical_port *lp = logical_port_ensure(bridge, tab + 1);
+
+    free(bridge);
     if (rule.kind == RULE_VLAN) {
         bool unset = lp->vlan < 0;
 

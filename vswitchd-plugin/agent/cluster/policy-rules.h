@@ -27,9 +27,14 @@
 #include <stdbool.h>
 
 struct json;
+struct scope;
 
-struct json *policy_rules_collect(void);
-struct json *policy_rules_collect_hosts(void);
+bool policy_rules_follow_groups(const struct scope *);
+struct json *policy_rules_collect(const struct scope *);
+struct json *policy_rules_collect_hosts(const struct scope *);
+struct json *policy_rules_replace(const struct json *old, const struct scope *,
+                                  struct json *new);
+bool policy_rule_is_in(const char *key, const struct scope *);
 bool policy_rules_are_valid(const struct json *);
 bool policy_rule_apply(const char *key, const struct json *values);
 

@@ -29,14 +29,21 @@ COVERAGE_DEFINE(realise_compare);
 /* Before a transaction that failed is repeated, if no row changes. */
 #define RETRY_MS 1000
 
+#define KEPT "ports that another database or host name defined are kept; " \
+             "define them again, or delete them (ovs-vsctl del-port)"
+
 static struct ovsdb_idl *idl;   /* Of the Open_vSwitch database. */
-static unsigned int seqno;      /* Of 'idl' at the last comparison. */
-static bool stale;              /* Have the definitions changed since? */
+static bool stale;              /* Is a comparison due? */
 static long long int retry_at = LLONG_MAX;      /* In time_msec(). */
 static struct ovsdb_idl_txn *txn;       /* Under way, or NULL. */
 static bool unwritten;          /* The last comparison found a difference. */
 static char *refusal;           /* Why the server refused it, or NULL. */
-static struct ovs_rows_result *result;  /* Of the last comparison, or NULL. */
+static struct svec changes, repairs;    /* What 'txn' does. */
+static struct shash outcomes = SHASH_INITIALIZER(&outcomes);    /* By name. */
+static struct shash reporting = SHASH_INITIALIZER(&reporting);  /* Of those. */
+
+/* What has changed since the rows last were as they are defined. */
+static struct scope unequal = SCOPE_INITIALIZER(&unequal, true);
 
 void
 realise_init(struct ovsdb_idl *ovs_idl)
@@ -46,29 +53,56 @@ realise_init(struct ovsdb_idl *ovs_idl)
 }
 
 static void
-set_result(struct ovs_rows_result *new)
-{
-    if (result) {
-        ovs_rows_result_uninit(result);
-        free(result);
-    }
-    result = new;
-}
-
-static void
 end_txn(void)
 {
     if (txn) {
         ovsdb_idl_txn_destroy(txn);
         txn = NULL;
     }
+    svec_destroy(&changes);
+    svec_destroy(&repairs);
+    svec_init(&changes);
+    svec_init(&repairs);
+}
+
+/* Replaces the outcomes in 'unequal' by those in 'new', which it empties. */
+static void
+replace_outcomes(struct shash *new)
+{
+    struct shash_node *node;
+
+    SELECTION_FOR_EACH (node, scope_select(&unequal, &unequal.ports,
+                                           &outcomes)) {
+        const struct outcome *now = shash_find_data(new, node->name);
+        struct outcome *old = node->data;
+
+        if (!now || !now->is_in_place || now->hash != old->hash) {
+            undone_forget(node->name);
+        }
+        shash_find_and_delete(&reporting, node->name);
+        outcome_destroy(old);
+        shash_delete(&outcomes, node);
+    }
+    SHASH_FOR_EACH (node, new) {
+        const struct outcome *now = node->data;
+
+        shash_add(&outcomes, node->name, now);
+        if (now->kept_on || !smap_is_empty(&now->reports)) {
+            shash_add(&reporting, node->name, now);
+        }
+    }
+    shash_destroy(new);
 }
 
 void
 realise_destroy(void)
 {
+    struct shash none = SHASH_INITIALIZER(&none);
+
     end_txn();
-    set_result(NULL);
+    scope_uninit(&unequal);
+    unequal.all = true;
+    replace_outcomes(&none);
     definitions_clear();
     free(refusal);
     refusal = NULL;
@@ -83,11 +117,27 @@ realise_is_busy(void)
     return txn || (unwritten && !refusal);
 }
 
+static void
+add_reports(const struct outcome *outcome, struct smap *features)
+{
+    const struct smap_node *node;
+
+    SMAP_FOR_EACH (node, &outcome->reports) {
+        smap_add_once(features, node->key, node->value);
+    }
+    if (outcome->kept_on) {
+        char *key = xasprintf("bridge/%s", outcome->kept_on);
+
+        smap_replace(features, key, KEPT);
+        free(key);
+    }
+}
+
 /* Adds what became of the definitions to 'features', for Host:features. */
 void
 realise_add_features(struct smap *features)
 {
-    const struct smap_node *node;
+    const struct shash_node *node;
     const char *bridge;
 
     for (size_t i = 0; port_option_name(i); i++) {
@@ -97,11 +147,8 @@ realise_add_features(struct smap *features)
             smap_replace(features, feature, "true");
         }
     }
-    if (!result) {
-        return;
-    }
-    SMAP_FOR_EACH (node, &result->reports) {
-        smap_add(features, node->key, node->value);
+    SHASH_FOR_EACH (node, &reporting) {
+        add_reports(node->data, features);
     }
     SSET_FOR_EACH (bridge, &definitions_get()->bridges) {
         if (refusal) {
@@ -120,7 +167,8 @@ realise_has_failed(const char *bridge, const char *name)
 {
     char *key = xasprintf("failed/%s%s%s", bridge, name ? "/" : "",
                           name ? name : "");
-    bool failed = refusal || (result && smap_get(&result->reports, key));
+    const struct outcome *o = shash_find_data(&outcomes, name ? name : bridge);
+    bool failed = refusal || (o && smap_get(&o->reports, key));
 
     free(key);
     return failed;
@@ -130,12 +178,14 @@ realise_has_failed(const char *bridge, const char *name)
 const char *
 realise_get_note(const char *port)
 {
-    return result ? smap_get(&result->notes, port) : NULL;
+    const struct outcome *outcome = shash_find_data(&outcomes, port);
+
+    return outcome ? outcome->note : NULL;
 }
 
 /* Logs the entries of 'new' that 'old', which may be NULL, does not have. */
 static void
-log_news(const struct smap *new, const struct smap *old)
+log_reports(const struct smap *new, const struct smap *old)
 {
     const struct smap_node *node;
 
@@ -152,16 +202,40 @@ log_news(const struct smap *new, const struct smap *old)
     }
 }
 
+/* Logs what is new in the outcomes 'new'. */
+static void
+log_news(const struct shash *new)
+{
+    struct sset keepers = SSET_INITIALIZER(&keepers);
+    const struct shash_node *node;
+
+    SHASH_FOR_EACH (node, new) {
+        const struct outcome *old = shash_find_data(&outcomes, node->name);
+        const struct outcome *now = node->data;
+
+        log_reports(&now->reports, old ? &old->reports : NULL);
+        if (now->note
+            && !(old && nullable_string_is_equal(now->note, old->note))) {
+            VLOG_WARN("%s: %s", node->name, now->note);
+        }
+        if (now->kept_on && !(old && old->kept_on)
+            && sset_add(&keepers, now->kept_on)) {
+            VLOG_INFO("%s: " KEPT, now->kept_on);
+        }
+    }
+    sset_destroy(&keepers);
+}
+
 static void
 log_written(void)
 {
     const char *sentence;
     size_t i;
 
-    SVEC_FOR_EACH (i, sentence, &result->changes) {
+    SVEC_FOR_EACH (i, sentence, &changes) {
         VLOG_INFO("%s", sentence);
     }
-    SVEC_FOR_EACH (i, sentence, &result->repairs) {
+    SVEC_FOR_EACH (i, sentence, &repairs) {
         VLOG_WARN("%s", sentence);
     }
 }
@@ -196,52 +270,58 @@ finish_txn(void)
 }
 
 static void
-compare(void)
+compare(struct scope *compared)
 {
-    static const struct simap none = SIMAP_INITIALIZER(&none);
-    struct ovs_rows_result *new = xmalloc(sizeof *new);
+    struct ovs_rows_result result = {
+        .outcomes = SHASH_INITIALIZER(&result.outcomes),
+    };
 
     COVERAGE_INC(realise_compare);
-    seqno = ovsdb_idl_get_seqno(idl);
     stale = false;
     retry_at = LLONG_MAX;
 
     txn = ovsdb_idl_txn_create(idl);
     ovsdb_idl_txn_add_comment(txn, "ovs-pvrdmad: central definitions");
-    ovs_rows_result_init(new);
-    ovs_rows_sync(idl, txn, definitions_get(),
-                  result ? &result->in_place : &none, new);
-    log_news(&new->reports, result ? &result->reports : NULL);
-    log_news(&new->notes, result ? &result->notes : NULL);
-    undone_expire(&new->in_place);
-    set_result(new);
+    ovs_rows_sync(idl, txn, definitions_get(), &outcomes, &unequal, &result);
+    log_news(&result.outcomes);
+    replace_outcomes(&result.outcomes);
+    scope_add(compared, &unequal);
+    changes = result.changes;
+    repairs = result.repairs;
 
-    unwritten = !svec_is_empty(&new->changes) || !svec_is_empty(&new->repairs);
+    unwritten = !svec_is_empty(&changes) || !svec_is_empty(&repairs);
     if (unwritten) {
         finish_txn();
     } else {
         end_txn();
+        scope_uninit(&unequal);
         free(refusal);
         refusal = NULL;
     }
 }
 
-/* Does what there is to do.  Returns true if the reports or notes may have
- * changed. */
+/* The definitions or the rows in 'scope' have changed. */
+void
+realise_follow(const struct scope *scope)
+{
+    scope_add(&unequal, scope);
+    stale = true;
+}
+
+/* Does what there is to do.  Returns true if the reports may have changed, and
+ * adds the ports whose notes may have to 'compared'. */
 bool
-realise_run(bool definitions_changed)
+realise_run(struct scope *compared)
 {
     bool had_txn = txn != NULL;
 
-    stale = stale || definitions_changed;
     if (txn) {
         finish_txn();
     }
     if (host_backup_get_hold()) {
-        retry_at = LLONG_MAX;   /* The hold ends with a new 'seqno'. */
-    } else if (idl && !txn && (stale || seqno != ovsdb_idl_get_seqno(idl)
-                               || time_msec() >= retry_at)) {
-        compare();
+        retry_at = LLONG_MAX;   /* The hold ends with a change. */
+    } else if (idl && !txn && (stale || time_msec() >= retry_at)) {
+        compare(compared);
         return true;
     }
     return had_txn && !txn;

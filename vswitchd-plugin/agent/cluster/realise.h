@@ -8,7 +8,7 @@
  * ===================================
  *
  * Keeps this host's Open_vSwitch database what agent/cluster/definitions.h
- * says.  It compares the two when either has changed, and at no other time.
+ * says.  It compares what has changed in either, and nothing else.
  * The rest of the agent then finds the new rows as it finds any others.
  *
  * Place: cluster.c runs it after reading the cluster database and before
@@ -23,11 +23,13 @@
 #include <stdbool.h>
 
 struct ovsdb_idl;
+struct scope;
 struct smap;
 
 void realise_init(struct ovsdb_idl *ovs_idl);
 void realise_destroy(void);
-bool realise_run(bool definitions_changed);
+void realise_follow(const struct scope *);
+bool realise_run(struct scope *compared);
 void realise_wait(void);
 
 bool realise_is_busy(void);

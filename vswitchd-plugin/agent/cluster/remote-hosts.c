@@ -18,6 +18,7 @@
 #include "hash.h"
 #include "ovsdb/pvrdma-idl.h"
 #include "smap.h"
+#include "sset.h"
 #include "util.h"
 
 static struct hmap hosts = HMAP_INITIALIZER(&hosts);
@@ -50,23 +51,35 @@ remote_hosts_get_digest(void)
     return digest;
 }
 
+static void
+remote_host_destroy(struct remote_host *host)
+{
+    hmap_remove(&hosts, &host->node);
+    free(host->name);
+    free(host->encap_ip);
+    free(host->instance);
+    free(host->unreachable);
+    remote_uplinks_clear(host);
+    free(host);
+}
+
+static void
+forget_summary(void)
+{
+    free(encap_clash);
+    encap_clash = NULL;
+    digest = 0;
+}
+
 void
 remote_hosts_clear(void)
 {
     struct remote_host *host;
 
     HMAP_FOR_EACH_SAFE (host, node, &hosts) {
-        hmap_remove(&hosts, &host->node);
-        free(host->name);
-        free(host->encap_ip);
-        free(host->instance);
-        free(host->unreachable);
-        remote_uplinks_clear(host);
-        free(host);
+        remote_host_destroy(host);
     }
-    free(encap_clash);
-    encap_clash = NULL;
-    digest = 0;
+    forget_summary();
 }
 
 /* Returns a sentence about another host with our address, or NULL. */
@@ -92,15 +105,60 @@ check_encap(const struct pvrec_host *row, const struct pvrec_host *own)
     }
 }
 
-/* Reads all anew from 'idl', as the host 'own_name'.  Returns whether that one
- * is drained. */
-bool
+/* Returns true if the host is new, or has changed its drain. */
+static bool
+read_host(const struct pvrec_host *row)
+{
+    struct remote_host *host = remote_host_lookup(row->name);
+    uint16_t port = row->encap_port ? row->encap_port : HOST_CONFIG_DATA_PORT;
+    bool matters = !host || host->drained != row->drain;
+
+    if (!host) {
+        host = xzalloc(sizeof *host);
+        host->name = xstrdup(row->name);
+        hmap_insert(&hosts, &host->node, hash_string(host->name, 0));
+    }
+    remote_uplinks_clear(host);
+    free(host->encap_ip);
+    free(host->instance);
+    host->encap_ip = xstrdup(row->encap_ip);
+    host->data_port = port;
+    host->control_port = smap_get_int(&row->features, "control-port",
+                                      port + 1);
+    host->instance = xstrdup(row->instance);
+    host->drained = row->drain;
+    host->hca = remote_uplinks_has_word(
+        smap_get_def(&row->features, "paths", ""), "hca");
+    host->knows_rules = smap_get(&row->features, HOST_FEATURE_RULES);
+    host->path = (struct path_host) {
+        .name = host->name,
+        .unreachable = row->encap_ip[0]
+                       ? NULL : "it has no external_ids:pvrdma-encap-ip",
+    };
+    return matters;
+}
+
+static enum host_drain
+read_own_drain(const struct pvrec_host *own)
+{
+    return !own || !own->drain ? HOST_DRAIN_NO
+           : smap_get_bool(&own->external_ids, GATEWAY_DRAIN_ENDS_TRAFFIC,
+                           false)
+           ? HOST_DRAIN_ENDS_TRAFFIC : HOST_DRAIN_KEEPS_TRAFFIC;
+}
+
+/* Reads all, with their uplinks, as the host 'own_name'.  Adds those to
+ * 'claimants' whose claims count differently now. */
+void
 remote_hosts_read(struct ovsdb_idl *idl, const char *own_name,
-                  const char *instance)
+                  const char *instance, struct sset *claimants)
 {
     const struct pvrec_host *own = cluster_rows_find_host(idl, own_name);
+    struct sset present = SSET_INITIALIZER(&present);
     const struct pvrec_host *row;
+    struct remote_host *host;
 
+    forget_summary();
     host_names_clear();
     PVREC_HOST_FOR_EACH (row, idl) {
         host_names_add(row->name, row->hostname);
@@ -109,32 +167,23 @@ remote_hosts_read(struct ovsdb_idl *idl, const char *own_name,
             continue;           /* The second is what it was called. */
         }
         check_encap(row, own);
-
-        struct remote_host *host = xzalloc(sizeof *host);
-        uint16_t port = row->encap_port ? row->encap_port
-                                        : HOST_CONFIG_DATA_PORT;
-
-        host->name = xstrdup(row->name);
-        host->encap_ip = xstrdup(row->encap_ip);
-        host->data_port = port;
-        host->control_port = smap_get_int(&row->features, "control-port",
-                                          port + 1);
-        host->instance = xstrdup(row->instance);
-        host->drained = row->drain;
-        host->hca = remote_uplinks_has_word(
-            smap_get_def(&row->features, "paths", ""), "hca");
-        host->knows_rules = smap_get(&row->features, HOST_FEATURE_RULES);
-        host->path.name = host->name;
-        host->path.unreachable
-            = row->encap_ip[0] ? NULL
-              : "it has no external_ids:pvrdma-encap-ip";
-        hmap_insert(&hosts, &host->node, hash_string(host->name, 0));
+        sset_add(&present, row->name);
+        if (read_host(row)) {
+            sset_add(claimants, row->name);
+        }
     }
-    own_drain = !own || !own->drain ? HOST_DRAIN_NO
-                : smap_get_bool(&own->external_ids, GATEWAY_DRAIN_ENDS_TRAFFIC,
-                                false)
-                ? HOST_DRAIN_ENDS_TRAFFIC : HOST_DRAIN_KEEPS_TRAFFIC;
-    return own_drain != HOST_DRAIN_NO;
+    HMAP_FOR_EACH_SAFE (host, node, &hosts) {
+        if (!sset_contains(&present, host->name)) {
+            sset_add(claimants, host->name);
+            remote_host_destroy(host);
+        }
+    }
+    if (own_drain != read_own_drain(own)) {
+        own_drain = read_own_drain(own);
+        sset_add(claimants, own_name);
+    }
+    remote_uplinks_read(idl);
+    sset_destroy(&present);
 }
 
 /* As the database last had it. */

@@ -7,11 +7,11 @@
 /* The other hosts, as the cluster database tells of them.
  * =======================================================
  *
- * Place: remote-ports.c has them read anew with the ports that they
- * hold; agent/peer/peers.c finds their addresses here.
+ * Place: remote-ports.c has them read when one has changed;
+ * agent/peer/peers.c finds their addresses here.
  *
- * Life cycle: remote_hosts_clear() ends all of them: pointers are good until
- * then. */
+ * Life cycle: a host keeps its address in memory as long as its row exists.
+ * What it points to is good until the next reading. */
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -20,6 +20,7 @@
 #include "openvswitch/hmap.h"
 
 struct ovsdb_idl;
+struct sset;
 
 struct remote_host {
     struct hmap_node node;      /* In all hosts, by name. */
@@ -42,8 +43,8 @@ enum host_drain {
     HOST_DRAIN_ENDS_TRAFFIC,    /* The operator has given --end-traffic. */
 };
 
-bool remote_hosts_read(struct ovsdb_idl *, const char *own_name,
-                       const char *instance);
+void remote_hosts_read(struct ovsdb_idl *, const char *own_name,
+                       const char *instance, struct sset *claimants);
 void remote_hosts_clear(void);
 
 enum host_drain remote_hosts_get_own_drain(void);

@@ -18,9 +18,10 @@
 #include "agent/cluster/grace-period.h"
 #include "agent/cluster/remote-hosts.h"
 #include "agent/cluster/remote-natives.h"
-#include "agent/cluster/remote-uplinks.h"
+#include "agent/cluster/replica.h"
 #include "agent/cluster/reported-hosts.h"
 #include "agent/config/policy.h"
+#include "agent/util/port-map.h"
 #include "base/text.h"
 #include "common/gateway-keys.h"
 #include "common/value.h"
@@ -38,24 +39,16 @@ struct contest {
     const struct pvrec_port_binding *holder;    /* NULL: nobody. */
 };
 
-static struct hmap ports = HMAP_INITIALIZER(&ports);
-static struct shash losses = SHASH_INITIALIZER(&losses);
+static struct port_map ports = PORT_MAP_INITIALIZER(&ports);
+static struct hmap gateways = HMAP_INITIALIZER(&gateways);  /* Of 'ports'. */
+static struct port_map losses = PORT_MAP_INITIALIZER(&losses);
+
+/* The ports whose holders depend on more than rows.  Each reading decides them
+ * again, and so finds all contenders. */
+static struct sset unsettled = SSET_INITIALIZER(&unsettled);
 static struct sset contenders = SSET_INITIALIZER(&contenders);
 static struct sset rivals = SSET_INITIALIZER(&rivals);
 static remote_host_is_dead_func *is_dead;
-
-/* Ports are known by switch and name; neither has a tab. */
-static char *
-port_key(const char *bridge, const char *port)
-{
-    return xasprintf("%s\t%s", bridge, port);
-}
-
-static uint32_t
-port_hash(const char *bridge, const char *port)
-{
-    return hash_string(bridge, hash_string(port, 0));
-}
 
 void
 remote_ports_set_is_dead(remote_host_is_dead_func *is_dead_)
@@ -66,14 +59,7 @@ remote_ports_set_is_dead(remote_host_is_dead_func *is_dead_)
 const struct remote_port *
 remote_port_lookup(const char *bridge, const char *name)
 {
-    const struct remote_port *port;
-
-    HMAP_FOR_EACH_WITH_HASH (port, node, port_hash(bridge, name), &ports) {
-        if (!strcmp(port->name, name) && !strcmp(port->bridge, bridge)) {
-            return port;
-        }
-    }
-    return NULL;
+    return port_map_find(&ports, bridge, name);
 }
 
 /* Returns the remote port that 'path' is part of; 'path' must be of one. */
@@ -88,9 +74,11 @@ remote_port_from_path(const struct path_port *path)
 void
 remote_ports_get_hosts(const char *bridge, uint16_t vlan, struct sset *names)
 {
-    const struct remote_port *port;
+    const struct port_map_node *node;
 
-    HMAP_FOR_EACH (port, node, &ports) {
+    PORT_MAP_FOR_EACH (node, &ports) {
+        const struct remote_port *port = node->data;
+
         if (port->path.vlan == vlan && !strcmp(port->bridge, bridge)) {
             sset_add(names, port->path.host->name);
         }
@@ -101,11 +89,7 @@ remote_ports_get_hosts(const char *bridge, uint16_t vlan, struct sset *names)
 const char *
 remote_ports_get_loss(const char *bridge, const char *port)
 {
-    char *key = port_key(bridge, port);
-    const char *loss = shash_find_data(&losses, key);
-
-    free(key);
-    return loss;
+    return port_map_find(&losses, bridge, port);
 }
 
 /* Returns the names of the hosts that have bound a port that another one has
@@ -133,9 +117,13 @@ remote_ports_is_rival(const char *host)
 /* Forgetting. */
 
 static void
-remote_port_destroy(struct remote_port *port)
+remote_port_destroy(void *port_)
 {
-    hmap_remove(&ports, &port->node);
+    struct remote_port *port = port_;
+
+    if (port->gateway_for) {
+        hmap_remove(&gateways, &port->node);
+    }
     free(port->name);
     free(port->bridge);
     free(port->reason);
@@ -149,40 +137,42 @@ remote_port_destroy(struct remote_port *port)
     free(port);
 }
 
+static void
+forget(const struct scope *scope)
+{
+    port_map_drop(&ports, scope, remote_port_destroy);
+    port_map_drop(&losses, scope, free);
+    ownership_forget(scope);
+    sset_clear(&unsettled);
+    sset_clear(&contenders);
+    sset_clear(&rivals);
+}
+
 void
 remote_ports_clear(void)
 {
-    struct remote_port *port;
-
-    HMAP_FOR_EACH_SAFE (port, node, &ports) {
-        remote_port_destroy(port);
-    }
+    forget(&scope_of_all);
     remote_hosts_clear();
-    shash_clear_free_data(&losses);
-    sset_clear(&contenders);
-    sset_clear(&rivals);
     remote_natives_clear();
-    host_nqns_clear();
-    ownership_clear();
+    host_nqns_forget(&scope_of_all);
 }
 
 /* Reading. */
 
-/* Puts all bindings into 'contests', by port. */
+/* Puts the bindings in 'scope' into 'contests', by port. */
 static void
-gather_contests(struct ovsdb_idl *idl, struct shash *contests)
+gather_contests(const struct replica *db, const struct scope *scope,
+                struct port_map *contests)
 {
     const struct pvrec_port_binding *row;
 
-    PVREC_PORT_BINDING_FOR_EACH (row, idl) {
-        char *key = port_key(row->switch_, row->port);
-        struct contest *c = shash_find_data(contests, key);
+    SELECTION_FOR_EACH (row, replica_select(db, REPLICA_BINDINGS, scope)) {
+        struct contest *c = port_map_find(contests, row->switch_, row->port);
 
         if (!c) {
             c = xzalloc(sizeof *c);
-            shash_add_once(contests, key, c);
+            port_map_add(contests, row->switch_, row->port, c);
         }
-        free(key);
         if (c->n == c->allocated) {
             c->bindings = x2nrealloc(c->bindings, &c->allocated,
                                      sizeof *c->bindings);
@@ -192,16 +182,10 @@ gather_contests(struct ovsdb_idl *idl, struct shash *contests)
 }
 
 static void
-free_contests(struct shash *contests)
+contest_destroy(void *c)
 {
-    struct shash_node *node;
-
-    SHASH_FOR_EACH (node, contests) {
-        struct contest *c = node->data;
-
-        free(c->bindings);
-    }
-    shash_destroy_free_data(contests);
+    free(((struct contest *) c)->bindings);
+    free(c);
 }
 
 static char *
@@ -210,17 +194,13 @@ claim_key(const char *bridge, const char *port, const char *host)
     return xasprintf("%s\t%s\t%s", bridge, port, host);
 }
 
-/* Adds the keys of the bindings with GIDs that their ports may not have to
+/* Adds the keys of the bindings with 'gids' that their ports may not have to
  * 'excess'. */
 static void
-find_excess_gids(struct ovsdb_idl *idl, struct sset *excess)
+find_excess_gids(const struct selection *gids, struct sset *excess)
 {
-    const struct pvrec_port_gid *row;
-
-    if (!logical_ports_restrict_gids()) {
-        return;
-    }
-    PVREC_PORT_GID_FOR_EACH (row, idl) {
+    for (size_t i = 0; i < gids->n; i++) {
+        const struct pvrec_port_gid *row = gids->items[i];
         const struct logical_port *lp = logical_port_lookup(row->switch_,
                                                             row->port);
 
@@ -314,10 +294,13 @@ is_lost(const struct contest *c, size_t i, const char *own_name)
     return false;
 }
 
-/* Notes that 'host' has claimed what another one has, too, or 'is_ours'. */
+/* Notes that 'host' has claimed for 'port' what another one has, too, or
+ * 'is_ours'. */
 static void
-add_contender(const char *host, const char *own_name, bool is_ours)
+add_contender(const char *host, const char *port, const char *own_name,
+              bool is_ours)
 {
+    sset_add(&unsettled, port);
     if (strcmp(host, own_name)) {
         sset_add(&contenders, host);
         if (is_ours) {
@@ -330,7 +313,7 @@ add_contender(const char *host, const char *own_name, bool is_ours)
  * be taken for dead only after the full time, which witnesses may have
  * measured, and only a host whose VM waits needs signs of life. */
 static void
-decide_turn(struct contest *c, const char *key, const struct logical_port *lp,
+decide_turn(struct contest *c, const struct logical_port *lp,
             struct claim claims[], const char *own_name)
 {
     const struct pvrec_port_binding *own = find_binding(c, own_name);
@@ -348,17 +331,17 @@ decide_turn(struct contest *c, const char *key, const struct logical_port *lp,
     const struct claim *holder = ownership_read(c->bindings, claims, c->n,
                                                 lp->requested_host, own_name);
     c->holder = holder ? c->bindings[holder - claims] : NULL;
-    if (own && holder) {
-        reported_hosts_dial(holder->host);
+    if (own && holder && reported_hosts_dial(holder->host)) {
+        sset_add(&unsettled, own->port);
     }
     for (size_t i = 0; is_unsettled && i < c->n; i++) {
         if (&claims[i] == holder
             || smap_get(&c->bindings[i]->options, "wanted")) {
-            add_contender(claims[i].host, own_name, own);
+            add_contender(claims[i].host, c->bindings[i]->port, own_name, own);
         }
     }
     if (own && !logical_port_lists_host(lp, own_name)) {
-        shash_add(&losses, key, xasprintf(
+        port_map_add(&losses, own->switch_, own->port, xasprintf(
             "port %s may not be on host %s: remove it here, or add the host "
             "(pvrdma-ctl add Port %s hosts %s)", own->port, own_name,
             SHELL_WORD(own->port), SHELL_WORD(own_name)));
@@ -367,9 +350,9 @@ decide_turn(struct contest *c, const char *key, const struct logical_port *lp,
 
 /* Decides who holds the port of 'c'; notes it if that is a loss for us. */
 static void
-decide_contest(struct contest *c, const char *key,
-               const struct logical_port *lp, const struct sset *excess,
-               const char *own_name, bool own_drained)
+decide_contest(struct contest *c, const struct logical_port *lp,
+               const struct sset *excess, const char *own_name,
+               bool own_drained)
 {
     const struct pvrec_port_binding *own_binding = find_binding(c, own_name);
     struct claim *claims = xcalloc(c->n, sizeof *claims);
@@ -383,7 +366,7 @@ decide_contest(struct contest *c, const char *key,
         claims[i].unfit = is_unfit(c->bindings[i], lp, excess);
     }
     if (logical_port_follows_vm(lp)) {
-        decide_turn(c, key, lp, claims, own_name);
+        decide_turn(c, lp, claims, own_name);
         free(claims);
         return;
     }
@@ -391,7 +374,7 @@ decide_contest(struct contest *c, const char *key,
         = claims_get_holder(claims, c->n, lp ? lp->requested_host : NULL);
     c->holder = holder ? c->bindings[holder - claims] : NULL;
     if (holder && own_binding && strcmp(holder->host, own_name)) {
-        shash_add(&losses, key, xasprintf(
+        port_map_add(&losses, c->holder->switch_, c->holder->port, xasprintf(
             "host %s holds port %s%s: %slet this host have it (pvrdma-ctl set "
             "Port %s requested_host=%s)", holder->host, c->holder->port,
             own_drained ? ", this host is drained" : "",
@@ -400,7 +383,8 @@ decide_contest(struct contest *c, const char *key,
             SHELL_WORD(c->holder->port), SHELL_WORD(own_name)));
     }
     for (size_t i = 0; c->n > 1 && i < c->n; i++) {
-        add_contender(claims[i].host, own_name, own_binding);
+        add_contender(claims[i].host, c->bindings[i]->port, own_name,
+                      own_binding);
     }
     free(claims);
 }
@@ -476,25 +460,26 @@ add_port(const struct pvrec_port_binding *binding,
         .defined = smap_get(options, "defined"),
         .is_protected = smap_get_bool(options, "protected", false),
     };
-    hmap_insert(&ports, &port->node, port_hash(port->bridge, port->name));
+    port_map_add(&ports, port->bridge, port->name, port);
+    if (port->gateway_for) {
+        hmap_insert(&gateways, &port->node, hash_string(port->gateway_for, 0));
+    }
 }
 
 static void
-read_ports(struct ovsdb_idl *idl, struct shash *contests,
+read_ports(const struct port_map *contests, const struct selection *gids,
            const char *own_name, bool own_drained)
 {
     struct sset excess = SSET_INITIALIZER(&excess);
-    struct shash_node *node;
+    const struct port_map_node *node;
 
-    last_policy_update(idl);
-    find_excess_gids(idl, &excess);
-    SHASH_FOR_EACH (node, contests) {
+    find_excess_gids(gids, &excess);
+    PORT_MAP_FOR_EACH (node, contests) {
+        const struct logical_port *lp = logical_port_lookup(node->bridge,
+                                                            node->name);
         struct contest *c = node->data;
-        const struct logical_port *lp
-            = logical_port_lookup(c->bindings[0]->switch_,
-                                  c->bindings[0]->port);
 
-        decide_contest(c, node->name, lp, &excess, own_name, own_drained);
+        decide_contest(c, lp, &excess, own_name, own_drained);
         const struct remote_host *host
             = c->holder ? remote_host_lookup(c->holder->host) : NULL;
         if (host) {
@@ -506,12 +491,10 @@ read_ports(struct ovsdb_idl *idl, struct shash *contests,
 
 /* Returns the binding that 'row' is of, if it holds its port, or NULL. */
 static const struct pvrec_port_binding *
-get_holder(const struct pvrec_port_gid *row, const struct shash *contests)
+get_holder(const struct pvrec_port_gid *row, const struct port_map *contests)
 {
-    char *key = port_key(row->switch_, row->port);
-    const struct contest *c = shash_find_data(contests, key);
+    const struct contest *c = port_map_find(contests, row->switch_, row->port);
 
-    free(key);
     return c && c->holder && claims_gid_is_formatted(row->gid)
            && !strcmp(c->holder->host, row->host)
            && c->holder->vlan == row->vlan ? c->holder : NULL;
@@ -558,11 +541,11 @@ is_first(const struct pvrec_port_gid *row)
 /* A port that follows its VM stays the first with a GID on all its hosts.
  * Maps the key of each such GID to its port in 'firsts'. */
 static void
-find_moving_firsts(struct ovsdb_idl *idl, struct smap *firsts)
+find_moving_firsts(const struct selection *gids, struct smap *firsts)
 {
-    const struct pvrec_port_gid *row;
+    for (size_t i = 0; i < gids->n; i++) {
+        const struct pvrec_port_gid *row = gids->items[i];
 
-    PVREC_PORT_GID_FOR_EACH (row, idl) {
         if (ownership_lookup(row->switch_, row->port)->holder
             && is_first(row)) {
             smap_add_nocopy(firsts, gid_key(row), xstrdup(row->port));
@@ -604,8 +587,9 @@ contest_gid(struct gid_owner *owner, const struct gid_claim *rival,
                        own_drained),
     };
 
-    add_contender(owner->claim.row->host, own_name, owner->own);
-    add_contender(rival->row->host, own_name, owner->own);
+    add_contender(owner->claim.row->host, owner->claim.row->port, own_name,
+                  owner->own);
+    add_contender(rival->row->host, rival->row->port, own_name, owner->own);
     if (claims_get_holder(claims, 2, NULL) == &claims[1]) {
         owner->claim = *rival;
     }
@@ -614,7 +598,7 @@ contest_gid(struct gid_owner *owner, const struct gid_claim *rival,
 /* Adds 'row' to 'owners', if it is of the binding that holds its port. */
 static void
 gather_gid(struct shash *owners, const struct pvrec_port_gid *row,
-           const struct shash *contests, const struct smap *firsts,
+           const struct port_map *contests, const struct smap *firsts,
            const char *own_name, bool own_drained)
 {
     struct gid_claim claim = { .row = row,
@@ -647,23 +631,21 @@ check_own_gid(const struct pvrec_port_gid *row, const struct shash *owners,
 {
     char *key = gid_key(row);
     const struct gid_owner *owner = shash_find_data(owners, key);
-    char *port = port_key(row->switch_, row->port);
 
     if (owner && strcmp(owner->claim.row->host, own_name)
         && strcmp(owner->claim.row->port, row->port) != 0
-        && !shash_find(&losses, port)) {
-        shash_add(&losses, port, xasprintf(
+        && !port_map_find(&losses, row->switch_, row->port)) {
+        port_map_add(&losses, row->switch_, row->port, xasprintf(
             "port %s of host %s has gid %s: give one of them another address",
             owner->claim.row->port, owner->claim.row->host, row->gid));
     }
-    free(port);
     free(key);
 }
 
 /* Gives each GID to one port, by the rule for ports.  Ours are looked at
  * first, so that it is known who is in our way. */
 static void
-read_gids(struct ovsdb_idl *idl, const struct shash *contests,
+read_gids(const struct port_map *contests, const struct selection *gids,
           const char *own_name, bool own_drained)
 {
     struct shash owners = SHASH_INITIALIZER(&owners);
@@ -671,16 +653,18 @@ read_gids(struct ovsdb_idl *idl, const struct shash *contests,
     const struct pvrec_port_gid *row;
     struct shash_node *node;
 
-    find_moving_firsts(idl, &firsts);
+    find_moving_firsts(gids, &firsts);
     for (int own = 1; own >= 0; own--) {
-        PVREC_PORT_GID_FOR_EACH (row, idl) {
+        for (size_t i = 0; i < gids->n; i++) {
+            row = gids->items[i];
             if (own == !strcmp(row->host, own_name)) {
                 gather_gid(&owners, row, contests, &firsts, own_name,
                            own_drained);
             }
         }
     }
-    PVREC_PORT_GID_FOR_EACH (row, idl) {
+    for (size_t i = 0; i < gids->n; i++) {
+        row = gids->items[i];
         if (!strcmp(row->host, own_name)) {
             check_own_gid(row, &owners, own_name);
         }
@@ -694,41 +678,79 @@ read_gids(struct ovsdb_idl *idl, const struct shash *contests,
     smap_destroy(&firsts);
 }
 
-/* Reads everything anew from 'idl', as the host 'own_name'. */
-void
-remote_ports_update(struct ovsdb_idl *idl, const char *own_name,
-                    const char *instance)
+/* Reads the hosts.  Adds the ports to 'scope' that they claim differently. */
+static void
+read_hosts(struct ovsdb_idl *idl, const char *own_name, const char *instance,
+           struct scope *scope)
 {
-    struct shash contests = SHASH_INITIALIZER(&contests);
+    struct sset claimants = SSET_INITIALIZER(&claimants);
+    const struct pvrec_port_binding *row;
 
-    remote_ports_clear();
-    bool drained = remote_hosts_read(idl, own_name, instance);
-    remote_uplinks_read(idl);
-    gather_contests(idl, &contests);
-    read_ports(idl, &contests, own_name, drained);
-    read_gids(idl, &contests, own_name, drained);
-    remote_natives_read(idl);
-    host_nqns_read(idl);
-    free_contests(&contests);
+    remote_hosts_read(idl, own_name, instance, &claimants);
+    host_nqns_read(idl, scope);
+    if (!sset_is_empty(&claimants)) {
+        PVREC_PORT_BINDING_FOR_EACH (row, idl) {
+            if (sset_contains(&claimants, row->host)) {
+                sset_add(&scope->ports, row->port);
+            }
+        }
+    }
+    sset_destroy(&claimants);
 }
 
-/* Adds all to 'view', which must be made anew after each update. */
+/* Reads what is in 'scope' anew, as the host 'own_name', and widens 'scope' to
+ * all that may have changed with it. */
 void
-remote_ports_add_to_view(struct path_view *view)
+remote_ports_update(const struct replica *db, const char *own_name,
+                    const char *instance, struct scope *scope)
 {
-    const struct remote_port *port;
+    struct port_map contests = PORT_MAP_INITIALIZER(&contests);
+    const char *name;
 
-    HMAP_FOR_EACH (port, node, &ports) {
-        path_view_add(view, &port->path);
+    last_policy_update(db, scope);
+    if (scope->all) {
+        remote_natives_clear();
+        remote_natives_read(db->idl);
     }
-    remote_natives_add_to_view(view);
+    if (scope->all || !sset_is_empty(&scope->hosts)) {
+        read_hosts(db->idl, own_name, instance, scope);
+    }
+    SSET_FOR_EACH (name, &unsettled) {
+        sset_add(&scope->ports, name);
+    }
+    replica_add_gid_sharers(db, scope);
+    forget(scope);
+
+    struct selection gids = replica_select(db, REPLICA_PORT_GIDS, scope);
+    bool drained = remote_hosts_get_own_drain() != HOST_DRAIN_NO;
+
+    gather_contests(db, scope, &contests);
+    read_ports(&contests, &gids, own_name, drained);
+    read_gids(&contests, &gids, own_name, drained);
+    port_map_drop(&contests, &scope_of_all, contest_destroy);
+    selection_uninit(&gids);
+}
+
+/* Adds those in 'scope' to 'view'.  After an update they must be replaced
+ * there, and after one of everything the native endpoints too. */
+void
+remote_ports_add_to_view(struct path_view *view, const struct scope *scope)
+{
+    const struct port_map_node *node;
+
+    SELECTION_FOR_EACH (node, port_map_select(&ports, scope)) {
+        path_view_add(view, &((const struct remote_port *) node->data)->path);
+    }
+    if (scope->all) {
+        remote_natives_add_to_view(view);
+    }
     view->is_stale = outage_is_reported;
     view->is_partial = grace_period_is_open;
 }
 
-/* Contains "struct remote_port"s. */
+/* Contains the "struct remote_port"s of gateways, by 'gateway_for'. */
 const struct hmap *
-remote_ports_get_all(void)
+remote_ports_get_gateways(void)
 {
-    return &ports;
+    return &gateways;
 }

@@ -11,12 +11,12 @@
  * decision takes: the ports that they hold, native endpoints; and which of
  * this host's own ports another host holds (claims.c) or has a GID of.
  *
- * Place: cluster.c has it made anew when the database changed, and
- * remote-hosts.c with it; agent/port/registry.c adds it to its view and takes
- * this host's ports down that it lost.
+ * Place: cluster.c has it follow the database, and remote-hosts.c with it;
+ * agent/port/registry.c adds it to its view and takes this host's ports down
+ * that it lost.
  *
- * Life cycle: remote_ports_update() replaces everything: pointers into it are
- * good until then. */
+ * Life cycle: remote_ports_update() replaces what is in its scope: pointers
+ * into it are good until then. */
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -28,11 +28,12 @@
 #include "smap.h"
 #include "sset.h"
 
-struct ovsdb_idl;
 struct pvrec_port_binding;
+struct replica;
+struct scope;
 
 struct remote_port {
-    struct hmap_node node;      /* In all ports, by switch and name. */
+    struct hmap_node node;      /* Among the gateways, if it is one. */
     char *name;
     char *bridge;
     char *reason;               /* Why it is down. */
@@ -52,15 +53,15 @@ struct remote_port {
     struct path_port path;      /* Borrows from the rest. */
 };
 
-void remote_ports_update(struct ovsdb_idl *, const char *own_name,
-                         const char *instance);
+void remote_ports_update(const struct replica *, const char *own_name,
+                         const char *instance, struct scope *);
 void remote_ports_clear(void);
-void remote_ports_add_to_view(struct path_view *);
+void remote_ports_add_to_view(struct path_view *, const struct scope *);
 
 const struct remote_port *remote_port_lookup(const char *bridge,
                                              const char *name);
 const struct remote_port *remote_port_from_path(const struct path_port *);
-const struct hmap *remote_ports_get_all(void);
+const struct hmap *remote_ports_get_gateways(void);
 const struct sset *remote_ports_get_contenders(void);
 bool remote_ports_has_rivals(void);
 bool remote_ports_is_rival(const char *host);

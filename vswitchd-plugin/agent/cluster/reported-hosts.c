@@ -111,7 +111,10 @@ reported_hosts_read(struct ovsdb_idl *idl)
     SHASH_FOR_EACH_SAFE (node, &reported) {
         struct reported *r = node->data;
 
-        r->dead = r->dead && r->stands;
+        if (r->dead && !r->stands) {
+            r->dead = false;
+            cluster_read_again();
+        }
         if (!r->is_named) {
             free(r);
             shash_delete(&reported, node);
@@ -191,9 +194,10 @@ reported_hosts_clear(void)
     shash_clear_free_data(&reported);
 }
 
-/* Has the host 'name' dialed if it is reported, until the next reading.  Other
- * hosts get a verdict only while a QP makes the agent dial them. */
-void
+/* Has the host 'name' dialed, until the next reading, and returns true, if it
+ * is reported.  Other hosts get a verdict only while a QP makes the agent dial
+ * them. */
+bool
 reported_hosts_dial(const char *name)
 {
     struct reported *r = shash_find_data(&reported, name);
@@ -201,6 +205,7 @@ reported_hosts_dial(const char *name)
     if (r) {
         r->dial = true;
     }
+    return r;
 }
 
 bool

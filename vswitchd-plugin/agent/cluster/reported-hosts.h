@@ -34,7 +34,7 @@ void reported_hosts_run(dead_hosts_probe *);
 void reported_hosts_wait(void);
 void reported_hosts_clear(void);
 
-void reported_hosts_dial(const char *name);
+bool reported_hosts_dial(const char *name);
 bool reported_hosts_is_dead(const char *name);
 
 #endif /* agent/cluster/reported-hosts.h */

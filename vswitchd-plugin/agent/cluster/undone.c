@@ -13,12 +13,10 @@
 #include "common/roce-options.h"
 #include "openvswitch/dynamic-string.h"
 #include "openvswitch/shash.h"
-#include "simap.h"
 #include "util.h"
 #include "vswitch-idl.h"
 
 struct undone {
-    unsigned int hash;          /* Of the definition that was put back. */
     char *bridge;               /* The switch of the port or uplink. */
     char *sentence;             /* The warning. */
 };
@@ -121,10 +119,10 @@ put_uplink_command(struct ds *ds, const struct definition *d,
 }
 
 /* Notes the settings in which 'port' has left 'd', which was in place with
- * 'hash' and 'options'. */
+ * 'options'. */
 void
-undone_note(const struct definition *d, unsigned int hash,
-            const struct smap *options, const struct ovsrec_port *port)
+undone_note(const struct definition *d, const struct smap *options,
+            const struct ovsrec_port *port)
 {
     const struct smap *typed = &port->interfaces[0]->options;
     bool is_port = !strcmp(d->type, "pvrdma");
@@ -138,7 +136,6 @@ undone_note(const struct definition *d, unsigned int hash,
     if (command.length) {
         struct undone *u = xmalloc(sizeof *u);
 
-        u->hash = hash;
         u->bridge = xstrdup(d->bridge);
         u->sentence = xasprintf(
             "a change by hand was undone, because %s is defined centrally; "
@@ -148,29 +145,12 @@ undone_note(const struct definition *d, unsigned int hash,
     ds_destroy(&command);
 }
 
-static void
-expire(struct shash *all, const struct simap *in_place)
-{
-    struct shash_node *node;
-
-    SHASH_FOR_EACH_SAFE (node, all) {
-        const struct simap_node *now = simap_find(in_place, node->name);
-        struct undone *u = node->data;
-
-        if (!now || now->data != u->hash) {
-            undone_destroy(u);
-            shash_delete(all, node);
-        }
-    }
-}
-
-/* Forgets the settings whose definitions are not among 'in_place', which has
- * hashes by name. */
+/* Forgets the settings of 'name', whose definition is no longer in place. */
 void
-undone_expire(const struct simap *in_place)
+undone_forget(const char *name)
 {
-    expire(&ports, in_place);
-    expire(&uplinks, in_place);
+    undone_destroy(shash_find_and_delete(&ports, name));
+    undone_destroy(shash_find_and_delete(&uplinks, name));
 }
 
 static void

@@ -18,12 +18,11 @@
 struct definition;
 struct ds;
 struct ovsrec_port;
-struct simap;
 struct smap;
 
-void undone_note(const struct definition *, unsigned int hash,
-                 const struct smap *options, const struct ovsrec_port *);
-void undone_expire(const struct simap *in_place);
+void undone_note(const struct definition *, const struct smap *options,
+                 const struct ovsrec_port *);
+void undone_forget(const char *name);
 void undone_put_warning(const char *bridge, const char *port, struct ds *);
 
 #endif /* agent/cluster/undone.h */

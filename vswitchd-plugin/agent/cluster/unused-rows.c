@@ -9,6 +9,8 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "agent/cluster/replica.h"
+#include "agent/util/port-map.h"
 #include "openvswitch/shash.h"
 #include "ovsdb/pvrdma-idl.h"
 #include "sset.h"
@@ -17,8 +19,12 @@
 
 #define GRACE_MS 5000
 
+/* The ports whose rows this host has created; without data. */
+static struct port_map created = PORT_MAP_INITIALIZER(&created);
+
 /* For each unused row, by its key, the time_msec() at which it goes. */
 static struct shash deadlines = SHASH_INITIALIZER(&deadlines);
+static struct scope unused = SCOPE_INITIALIZER(&unused, false); /* Of those. */
 static long long int due = LLONG_MAX;   /* The earliest that is to come. */
 
 /* Returns when unused_rows_collect() has to be called next. */
@@ -32,7 +38,24 @@ void
 unused_rows_clear(void)
 {
     shash_clear_free_data(&deadlines);
+    scope_uninit(&unused);
+    port_map_drop(&created, &scope_of_all, free);
     due = LLONG_MAX;
+}
+
+/* Takes in the rows in 'scope'. */
+void
+unused_rows_read(const struct replica *db, const char *host,
+                 const struct scope *scope)
+{
+    const struct pvrec_port *port;
+
+    port_map_drop(&created, scope, free);
+    SELECTION_FOR_EACH (port, replica_select(db, REPLICA_PORTS, scope)) {
+        if (!strcmp(port->created_by, host)) {
+            port_map_add(&created, port->switch_, port->name, NULL);
+        }
+    }
 }
 
 /* Adds to 'names' the switches in which 'host' created rows.  Their other rows
@@ -41,18 +64,16 @@ void
 unused_rows_add_switches(const struct ovsdb_idl *idl, const char *host,
                          struct sset *names)
 {
+    const struct port_map_node *port;
     const struct pvrec_switch *sw;
-    const struct pvrec_port *port;
 
     PVREC_SWITCH_FOR_EACH (sw, idl) {
         if (!strcmp(sw->created_by, host)) {
             sset_add(names, sw->name);
         }
     }
-    PVREC_PORT_FOR_EACH (port, idl) {
-        if (!strcmp(port->created_by, host)) {
-            sset_add(names, port->switch_);
-        }
+    PORT_MAP_FOR_EACH (port, &created) {
+        sset_add(names, port->bridge);
     }
 }
 
@@ -62,30 +83,46 @@ port_key(const char *bridge, const char *port)
     return xasprintf("%s\t%s", bridge, port);
 }
 
-/* Adds the keys of the ports and switches that are in use to 'used'.  A port
- * that is to be collected does not keep its switch. */
+static bool
+is_bound(const struct replica *db, const struct pvrec_port *port)
+{
+    const struct pvrec_port_binding *row;
+
+    SELECTION_FOR_EACH (row, replica_find(db, REPLICA_BINDINGS, port->name)) {
+        if (!strcmp(row->switch_, port->switch_)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Removes the switches that are in use from 'switches'.  A port that is to be
+ * collected does not keep its switch. */
 static void
-find_used(const struct ovsdb_idl *idl, const char *host, struct sset *used)
+remove_used(const struct ovsdb_idl *idl, const char *host,
+            struct shash *switches)
 {
     const struct pvrec_native_endpoint *native;
     const struct pvrec_port_binding *binding;
     const struct pvrec_uplink *uplink;
     const struct pvrec_port *port;
 
-    PVREC_PORT_BINDING_FOR_EACH (binding, idl) {
-        sset_add(used, binding->switch_);
-        sset_add_and_free(used, port_key(binding->switch_, binding->port));
+    for (binding = pvrec_port_binding_first(idl);
+         binding && !shash_is_empty(switches);
+         binding = pvrec_port_binding_next(binding)) {
+        shash_find_and_delete(switches, binding->switch_);
     }
-    PVREC_PORT_FOR_EACH (port, idl) {
+    for (port = pvrec_port_first(idl); port && !shash_is_empty(switches);
+         port = pvrec_port_next(port)) {
         if (strcmp(port->created_by, host) != 0) {
-            sset_add(used, port->switch_);
+            shash_find_and_delete(switches, port->switch_);
         }
     }
     PVREC_UPLINK_FOR_EACH (uplink, idl) {
-        sset_add(used, uplink->switch_);
+        shash_find_and_delete(switches, uplink->switch_);
     }
     PVREC_NATIVE_ENDPOINT_FOR_EACH (native, idl) {
-        sset_add(used, native->switch_);
+        shash_find_and_delete(switches, native->switch_);
     }
 }
 
@@ -105,38 +142,50 @@ has_expired(const char *key, const struct shash *old, long long int now)
 }
 
 /* Deletes the unused rows that 'host' created, in the transaction under way:
- * all of them if 'at_once', else those whose grace period is over. */
+ * all of them if 'at_once', else those whose grace period is over.  Ports
+ * outside 'changed' are as much in use as at the last collection. */
 void
-unused_rows_collect(struct ovsdb_idl *idl, const char *host, bool at_once)
+unused_rows_collect(const struct replica *db, const char *host,
+                    const struct scope *changed, bool at_once)
 {
+    struct shash switches = SHASH_INITIALIZER(&switches);
+    struct scope scope = SCOPE_INITIALIZER(&scope, false);
     struct shash old = SHASH_INITIALIZER(&old);
-    struct sset used = SSET_INITIALIZER(&used);
     long long int now = time_msec();
+    const struct shash_node *node;
     const struct pvrec_switch *sw;
     const struct pvrec_port *port;
 
     shash_swap(&old, &deadlines);
     due = LLONG_MAX;
-    find_used(idl, host, &used);
-    PVREC_PORT_FOR_EACH_SAFE (port, idl) {
-        if (strcmp(port->created_by, host) != 0) {
+    scope_move(&scope, &unused);
+    scope_add(&scope, changed);
+    SELECTION_FOR_EACH (port, replica_select(db, REPLICA_PORTS, &scope)) {
+        if (strcmp(port->created_by, host) != 0 || is_bound(db, port)) {
             continue;
         }
         char *key = port_key(port->switch_, port->name);
-        if (!sset_contains(&used, key)
-            && (at_once || has_expired(key, &old, now))) {
+
+        sset_add(&unused.ports, port->name);
+        if (at_once || has_expired(key, &old, now)) {
             pvrec_port_verify_created_by(port);     /* Not taken over. */
             pvrec_port_delete(port);
         }
         free(key);
     }
-    PVREC_SWITCH_FOR_EACH_SAFE (sw, idl) {
-        if (!strcmp(sw->created_by, host) && !sset_contains(&used, sw->name)
-            && (at_once || has_expired(sw->name, &old, now))) {
-            pvrec_switch_verify_created_by(sw);
-            pvrec_switch_delete(sw);
+    PVREC_SWITCH_FOR_EACH (sw, db->idl) {
+        if (!strcmp(sw->created_by, host)) {
+            shash_add(&switches, sw->name, sw);
         }
     }
-    sset_destroy(&used);
+    remove_used(db->idl, host, &switches);
+    SHASH_FOR_EACH (node, &switches) {
+        if (at_once || has_expired(node->name, &old, now)) {
+            pvrec_switch_verify_created_by(node->data);
+            pvrec_switch_delete(node->data);
+        }
+    }
+    shash_destroy(&switches);
     shash_destroy_free_data(&old);
+    scope_uninit(&scope);
 }

@@ -20,11 +20,16 @@
 #include <stdbool.h>
 
 struct ovsdb_idl;
+struct replica;
+struct scope;
 struct sset;
 
+void unused_rows_read(const struct replica *, const char *host,
+                      const struct scope *);
 void unused_rows_add_switches(const struct ovsdb_idl *, const char *host,
                               struct sset *names);
-void unused_rows_collect(struct ovsdb_idl *, const char *host, bool at_once);
+void unused_rows_collect(const struct replica *, const char *host,
+                         const struct scope *changed, bool at_once);
 long long int unused_rows_get_due(void);
 void unused_rows_clear(void);
 

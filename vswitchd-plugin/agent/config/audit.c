@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "agent/config/complaints.h"
+#include "agent/config/ovs-names.h"
 #include "agent/config/policy.h"
 #include "base/text.h"
 #include "common/definition.h"
@@ -53,7 +54,7 @@ audit_add_columns(struct ovsdb_idl *ovs_idl)
     };
 
     for (size_t i = 0; i < ARRAY_SIZE(columns); i++) {
-        ovsdb_idl_add_column(ovs_idl, columns[i]);
+        ovsdb_idl_track_add_column(ovs_idl, columns[i]);
     }
 }
 
@@ -127,27 +128,20 @@ audit_rates(struct subject s, const struct ovsrec_port *port,
                  "ingress_policing_kpkts_rate", why);
 }
 
-/* Audits the companions on 'br'.  'companions' maps their names to those of
- * their pvrdma ports. */
 static void
-audit_companions(const struct ovsrec_bridge *br, const struct smap *companions)
+audit_companion(const struct ovs_name *n)
 {
-    for (size_t i = 0; i < br->n_ports; i++) {
-        const struct ovsrec_port *port = br->ports[i];
+    const struct ovs_name *companion = ovs_names_lookup(n->companion);
+    const struct named_rows *r = companion ? &companion->rows : NULL;
 
-        for (size_t j = 0; j < port->n_interfaces; j++) {
-            const struct ovsrec_interface *iface = port->interfaces[j];
-            const struct subject s = {
-                .table = "Port", .record = port->name, .bridge = br->name,
-                .port = smap_get(companions, iface->name),
-            };
+    if (r && r->iface && r->bridge == n->rows.bridge) {
+        const struct subject s = { .table = "Port", .record = r->port->name,
+                                   .bridge = r->bridge->name,
+                                   .port = n->name };
 
-            if (s.port) {
-                audit_rates(s, port, iface);
-                audit_column(&s, port->n_trunks, "trunks", "a pvrdma port is "
-                             "on one VLAN; set its tag, or its companion's");
-            }
-        }
+        audit_rates(s, r->port, r->iface);
+        audit_column(&s, r->port->n_trunks, "trunks", "a pvrdma port is on "
+                     "one VLAN; set its tag, or its companion's");
     }
 }
 
@@ -187,6 +181,19 @@ audit_interface(const struct ovsrec_bridge *br,
     audit_column(&s, iface->n_mtu_request, "mtu_request",
                  "programs choose the path MTU; remove the setting");
     audit_column(&s, iface->mac, "mac", "set options:mac of the pvrdma port");
+}
+
+/* Audits the Interface with the name 'n', if there is one, and its Port. */
+void
+audit_name(const struct ovs_name *n)
+{
+    complaints_set_cause(NULL, n->name);
+    if (n->rows.iface) {
+        audit_interface(n->rows.bridge, n->rows.port, n->rows.iface);
+    }
+    if (n->companion) {
+        audit_companion(n);
+    }
 }
 
 /* Complains if the pvrdma port 'iface' has the iface-id of 'other'. */
@@ -244,7 +251,6 @@ audit_bridge(const struct ovsrec_bridge *br)
 {
     struct subject s = { .table = "Bridge", .record = br->name,
                          .foreign = true };
-    struct smap companions = SMAP_INITIALIZER(&companions);
     bool has_roce = false;
 
     for (size_t i = 0; i < br->n_ports; i++) {
@@ -252,22 +258,15 @@ audit_bridge(const struct ovsrec_bridge *br)
 
         for (size_t j = 0; j < port->n_interfaces; j++) {
             const struct ovsrec_interface *iface = port->interfaces[j];
-            const char *companion = smap_get(&iface->options, "companion");
 
-            audit_interface(br, port, iface);
             has_roce = has_roce || !strcmp(iface->type, ROCE_TYPE);
             if (is_port(iface)) {
                 s.bridge = br->name;
                 s.foreign = false;
             }
-            if (is_port(iface) && companion) {
-                smap_add_nocopy(&companions, value_trim(companion),
-                                xstrdup(iface->name));
-            }
         }
     }
-    audit_companions(br, &companions);
-    smap_destroy(&companions);
+    complaints_set_cause(br->name, NULL);
     audit_keys(&s, "other_config", &br->other_config);
     audit_keys(&s, "external_ids", &br->external_ids);
     if (has_roce && !s.foreign && audit_has_rules(br)) {
@@ -281,47 +280,49 @@ audit_bridge(const struct ovsrec_bridge *br)
     }
 }
 
-/* Audits the Open_vSwitch database. */
+/* Audits the Open_vSwitch row, and the bridges in 'scope'. */
 void
-audit_local(const struct ovsdb_idl *ovs_idl)
+audit_host(const struct ovsdb_idl *ovs_idl, const struct scope *scope)
 {
     const struct ovsrec_open_vswitch *ovs = ovsrec_open_vswitch_first(ovs_idl);
     const struct subject s = { .table = "Open_vSwitch", .record = "." };
     const struct ovsrec_bridge *br;
 
+    complaints_set_cause(NULL, NULL);
     if (ovs) {
         audit_keys(&s, "other_config", &ovs->other_config);
         audit_keys(&s, "external_ids", &ovs->external_ids);
     }
     OVSREC_BRIDGE_FOR_EACH (br, ovs_idl) {
-        audit_bridge(br);
+        if (scope_has_switch(scope, br->name)) {
+            audit_bridge(br);
+        }
     }
 }
 
-/* Audits the operators' rows of the Pvrdma database. */
+/* These audit a row of the Pvrdma database, if it is an operator's. */
+
 void
-audit_cluster(const struct ovsdb_idl *pvrdma_idl)
+audit_switch(const struct pvrec_switch *sw)
 {
-    const struct pvrec_switch *sw;
-    const struct pvrec_port *port;
+    const struct subject s = { .table = "Switch", .record = sw->name,
+                               .bridge = sw->name, .with_values = true };
 
-    PVREC_SWITCH_FOR_EACH (sw, pvrdma_idl) {
-        const struct subject s = { .table = "Switch", .record = sw->name,
-                                   .bridge = sw->name, .with_values = true };
-
-        if (!sw->created_by[0]) {
-            audit_keys(&s, "options", &sw->options);
-            audit_keys(&s, "external_ids", &sw->external_ids);
-        }
+    complaints_set_cause(sw->name, NULL);
+    if (!sw->created_by[0]) {
+        audit_keys(&s, "options", &sw->options);
+        audit_keys(&s, "external_ids", &sw->external_ids);
     }
-    PVREC_PORT_FOR_EACH (port, pvrdma_idl) {
-        const struct subject s = { .table = "Pvrdma Port",
-                                   .record = port->name,
-                                   .bridge = port->switch_,
-                                   .port = port->name };
+}
 
-        if (!port->created_by[0]) {
-            audit_keys(&s, "external_ids", &port->external_ids);
-        }
+void
+audit_port(const struct pvrec_port *port)
+{
+    const struct subject s = { .table = "Pvrdma Port", .record = port->name,
+                               .bridge = port->switch_, .port = port->name };
+
+    complaints_set_cause(NULL, port->name);
+    if (!port->created_by[0]) {
+        audit_keys(&s, "external_ids", &port->external_ids);
     }
 }

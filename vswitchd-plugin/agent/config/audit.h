@@ -18,12 +18,18 @@
 
 #include <stdbool.h>
 
+struct ovs_name;
 struct ovsdb_idl;
 struct ovsrec_bridge;
+struct pvrec_port;
+struct pvrec_switch;
+struct scope;
 
 void audit_add_columns(struct ovsdb_idl *ovs_idl);
 bool audit_has_rules(const struct ovsrec_bridge *);
-void audit_local(const struct ovsdb_idl *ovs_idl);
-void audit_cluster(const struct ovsdb_idl *pvrdma_idl);
+void audit_name(const struct ovs_name *);
+void audit_host(const struct ovsdb_idl *ovs_idl, const struct scope *);
+void audit_switch(const struct pvrec_switch *);
+void audit_port(const struct pvrec_port *);
 
 #endif /* agent/config/audit.h */

@@ -14,12 +14,17 @@
  *
  * Place: the readers of both databases add them, agent/report*.c shows them.
  *
- * Life cycle: each source states all of its complaints anew after a change:
- * complaints_begin(), complaints_add()..., complaints_end().
+ * Life cycle: after a change a source states those complaints anew whose
+ * causes are in the change's scope, and those that have no cause:
+ * complaints_begin(), complaints_set_cause() and complaints_add()...,
+ * complaints_end().
  *
  * Thread-safety: one thread. */
 
+#include <stdint.h>
+
 struct json;
+struct scope;
 
 enum complaint_source {
     COMPLAINTS_LOCAL,           /* The Open_vSwitch database. */
@@ -28,10 +33,12 @@ enum complaint_source {
     N_COMPLAINT_SOURCES
 };
 
-void complaints_begin(enum complaint_source);
+void complaints_begin(enum complaint_source, const struct scope *);
+void complaints_set_cause(const char *bridge, const char *port);
 void complaints_add(const char *bridge, const char *port, char *sentence);
 void complaints_end(void);
 
+uint64_t complaints_get_seqno(void);
 char *complaints_of_port(const char *bridge, const char *port);
 void complaints_report(struct json *array);
 

@@ -11,6 +11,7 @@
 #include "agent/config/complaints.h"
 #include "agent/config/host-rows.h"
 #include "agent/config/state-writer.h"
+#include "agent/util/scope.h"
 #include "common/state-file.h"
 #include "dirs.h"
 #include "openvswitch/vlog.h"
@@ -41,13 +42,14 @@ void
 host_backup_init(struct ovsdb_idl *idl_)
 {
     idl = idl_;
-    ovsdb_idl_add_column(idl, &ovsrec_ssl_col_external_ids);
-    ovsdb_idl_add_column(idl, &ovsrec_bridge_col_datapath_type);
-    ovsdb_idl_add_column(idl, &ovsrec_bridge_col_fail_mode);
-    ovsdb_idl_add_column(idl, &ovsrec_port_col_external_ids);
+    ovsdb_idl_track_add_column(idl, &ovsrec_ssl_col_external_ids);
+    ovsdb_idl_track_add_column(idl, &ovsrec_bridge_col_datapath_type);
+    ovsdb_idl_track_add_column(idl, &ovsrec_bridge_col_fail_mode);
+    ovsdb_idl_track_add_column(idl, &ovsrec_port_col_external_ids);
 
     disuse = state_file_read_version(STATE_FILE_HOST, STATE_FILE_HOST_VERSION,
                                      &copy);
+    host_rows_pack(copy);
 
     const struct json *uuid = state_file_member(copy, "database", JSON_STRING);
     uuid_from_string(&source, uuid ? json_string(uuid) : "");
@@ -131,12 +133,17 @@ begin_restore(const struct ovsrec_open_vswitch *root)
                            "is restoring this host's settings"));
     txn = ovsdb_idl_txn_create(idl);
     ovsdb_idl_txn_add_comment(txn, "ovs-pvrdmad: restore " STATE_FILE_HOST);
-    if (host_rows_restore(copy, root, txn)) {
+
+    char *text = json_to_string(copy, 0);
+    struct json *unpacked = json_from_string(text);
+    if (host_rows_restore(unpacked, root, txn)) {
         finish_txn(root);
     } else {
         end_txn();
         fail("its contents are invalid");
     }
+    json_destroy(unpacked);
+    free(text);
 }
 
 /* Follows each ovsdb_idl_run(). */
@@ -173,7 +180,7 @@ host_backup_wait(void)
 
 /* Makes the file follow the database.  Adds complaints. */
 void
-host_backup_update(bool has_database)
+host_backup_update(bool has_database, const struct scope *scope)
 {
     const struct ovsrec_open_vswitch *root = ovsrec_open_vswitch_first(idl);
     struct json *json = NULL;
@@ -188,10 +195,11 @@ host_backup_update(bool has_database)
     if (disuse) {
         VLOG_WARN("%s; replacing the file", disuse);
         replace(&disuse, NULL);
+        scope = &scope_of_all;
     }
     if (root && has_database) {
         source = root->header_.uuid;
-        json = host_rows_to_json(root);
+        json = host_rows_to_json(root, copy, scope);
         json_object_put(json, STATE_FILE_VERSION_KEY,
                         json_integer_create(STATE_FILE_HOST_VERSION));
         json_object_put_format(json, "database", UUID_FMT, UUID_ARGS(&source));

@@ -27,6 +27,7 @@
 #include <stdbool.h>
 
 struct ovsdb_idl;
+struct scope;
 
 void host_backup_init(struct ovsdb_idl *);
 void host_backup_destroy(void);
@@ -34,6 +35,6 @@ void host_backup_run(void);
 void host_backup_wait(void);
 
 const char *host_backup_get_hold(void);
-void host_backup_update(bool has_database);
+void host_backup_update(bool has_database, const struct scope *);
 
 #endif /* agent/config/host-backup.h */

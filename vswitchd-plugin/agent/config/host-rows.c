@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "agent/config/last-good.h"
+#include "agent/util/scope.h"
 #include "common/ovs-compat.h"
 #include "common/state-file.h"
 #include "openvswitch/shash.h"
@@ -115,25 +116,74 @@ interface_to_json(const struct ovsrec_interface *iface,
     return json;
 }
 
+/* Frees 'json', and returns it as text that is not serialized again. */
+static struct json *
+pack(struct json *json)
+{
+    struct json *packed = json_serialized_object_create(json);
+
+    json_destroy(json);
+    return packed;
+}
+
+/* Makes 'json', a file's object or NULL, like that of host_rows_to_json(). */
+void
+host_rows_pack(struct json *json)
+{
+    const struct json *ports = state_file_member(json, "ports", JSON_OBJECT);
+    struct shash_node *node = NULL;
+
+    if (ports) {
+        SHASH_FOR_EACH (node, json_object(ports)) {
+            node->data = pack(node->data);
+        }
+    }
+}
+
+/* Returns NULL for a port that is not the agent's. */
+static struct json *
+port_to_json(const struct ovsrec_bridge *br, const struct ovsrec_port *port)
+{
+    const struct last_good *good = port->n_interfaces == 1
+        ? last_good_lookup(port->interfaces[0]->name) : NULL;
+
+    if (!good) {
+        return NULL;
+    }
+
+    struct json *json = json_object_create();
+    json_object_put_string(json, "bridge", br->name);
+    json_object_put(json, "port", row_to_json(&port->header_, port_columns));
+    json_object_put(json, "interface",
+                    interface_to_json(port->interfaces[0], good));
+    return pack(json);
+}
+
+/* Returns the row 'name' of the member 'table' of 'old' as a new reference, or
+ * NULL. */
+static struct json *
+reuse(const struct json *old, const char *table, const char *name)
+{
+    const struct json *row = shash_find_data(
+        json_object(state_file_member(old, table, JSON_OBJECT)), name);
+
+    return row ? json_clone(row) : NULL;
+}
+
 /* Adds the ports and uplinks of 'br' to 'ports', and returns how many. */
 static size_t
-put_ports(struct json *ports, const struct ovsrec_bridge *br)
+put_ports(struct json *ports, const struct ovsrec_bridge *br,
+          const struct json *old, const struct scope *scope)
 {
     size_t n = 0;
 
     for (size_t i = 0; i < br->n_ports; i++) {
         const struct ovsrec_port *port = br->ports[i];
-        const struct last_good *good = port->n_interfaces == 1
-            ? last_good_lookup(port->interfaces[0]->name) : NULL;
+        struct json *json = (!old || scope_has_port(scope, port->name)
+                             ? port_to_json(br, port)
+                             : reuse(old, "ports", port->name));
 
-        if (good) {
-            struct json *json = json_object_create();
-
-            json_object_put_string(json, "bridge", br->name);
-            json_object_put(json, "port",
-                            row_to_json(&port->header_, port_columns));
-            json_object_put(json, "interface",
-                            interface_to_json(port->interfaces[0], good));
+        if (json) {
             json_object_put(ports, port->name, json);
             n++;
         }
@@ -141,9 +191,26 @@ put_ports(struct json *ports, const struct ovsrec_bridge *br)
     return n;
 }
 
-/* Returns a new object.  last_good_update() must have seen the same rows. */
+/* Returns NULL for a bridge that has nothing of the agent's. */
+static struct json *
+bridge_to_json(const struct ovsrec_bridge *br, bool has_ports)
+{
+    struct json *row = row_to_json(&br->header_, bridge_columns);
+
+    put_own_keys(row, &ovsrec_bridge_col_external_ids, &br->external_ids);
+    if (!put_own_keys(row, bridge_maps[0], &br->other_config) && !has_ports) {
+        json_destroy(row);
+        return NULL;
+    }
+    return row;
+}
+
+/* Returns a new object, which shares what is outside 'scope' with the last
+ * one, 'old', unless that is NULL.  last_good_update() must have seen the same
+ * rows. */
 struct json *
-host_rows_to_json(const struct ovsrec_open_vswitch *root)
+host_rows_to_json(const struct ovsrec_open_vswitch *root,
+                  const struct json *old, const struct scope *scope)
 {
     struct json *json = json_object_create();
     struct json *host = json_object_create();
@@ -153,14 +220,13 @@ host_rows_to_json(const struct ovsrec_open_vswitch *root)
     put_own_keys(host, host_maps[0], &root->external_ids);
     for (size_t i = 0; i < root->n_bridges; i++) {
         const struct ovsrec_bridge *br = root->bridges[i];
-        struct json *row = row_to_json(&br->header_, bridge_columns);
+        size_t n = put_ports(ports, br, old, scope);
+        struct json *row = (!old || scope_has_switch(scope, br->name)
+                            ? bridge_to_json(br, n)
+                            : reuse(old, "bridges", br->name));
 
-        put_own_keys(row, &ovsrec_bridge_col_external_ids, &br->external_ids);
-        if (put_own_keys(row, bridge_maps[0], &br->other_config)
-            + put_ports(ports, br)) {
+        if (row) {
             json_object_put(bridges, br->name, row);
-        } else {
-            json_destroy(row);
         }
     }
     if (root->ssl) {

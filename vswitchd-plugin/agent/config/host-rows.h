@@ -24,8 +24,11 @@
 struct json;
 struct ovsdb_idl_txn;
 struct ovsrec_open_vswitch;
+struct scope;
 
-struct json *host_rows_to_json(const struct ovsrec_open_vswitch *);
+void host_rows_pack(struct json *);
+struct json *host_rows_to_json(const struct ovsrec_open_vswitch *,
+                               const struct json *old, const struct scope *);
 bool host_rows_conflict(const struct json *,
                         const struct ovsrec_open_vswitch *, const char *key);
 bool host_rows_restore(const struct json *, const struct ovsrec_open_vswitch *,

@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "agent/config/complaints.h"
+#include "agent/config/ovs-names.h"
 #include "agent/config/state-writer.h"
 #include "common/definition.h"
 #include "common/port-options.h"
@@ -30,7 +31,7 @@ VLOG_DEFINE_THIS_MODULE(pvrdma_last_good);
 
 static struct shash entries = SHASH_INITIALIZER(&entries);  /* By name. */
 static struct json *records;    /* The file's object; NULL until it is read. */
-static bool unsaved;            /* Could the file not be used? */
+static bool unsaved;            /* Does the file differ? */
 
 static bool
 is_port(const struct ovsrec_interface *iface)
@@ -193,17 +194,6 @@ last_good_destroy(struct last_good *entry)
     }
 }
 
-static void
-clear_entries(struct shash *table)
-{
-    struct shash_node *node;
-
-    SHASH_FOR_EACH (node, table) {
-        last_good_destroy(node->data);
-    }
-    shash_clear(table);
-}
-
 /* Returns the object of a file without records. */
 static struct json *
 create_records(void)
@@ -215,33 +205,21 @@ create_records(void)
     return json;
 }
 
-static void
+/* Returns the file's object, or NULL. */
+static struct json *
 load(void)
 {
+    struct json *file;
     char *problem = state_file_read_version(
-        STATE_FILE_OPTIONS, STATE_FILE_OPTIONS_VERSION, &records);
+        STATE_FILE_OPTIONS, STATE_FILE_OPTIONS_VERSION, &file);
 
     if (problem) {
         VLOG_WARN("%s; ports with a wrong option stay down until it is "
                   "corrected", problem);
         unsaved = true;
     }
-    if (!records) {
-        records = create_records();
-    }
     free(problem);
-}
-
-/* Takes 'new_records' over, and writes them unless the file has them. */
-static void
-save(struct json *new_records)
-{
-    if (unsaved || !json_equal(records, new_records)) {
-        state_writer_put(STATE_FILE_OPTIONS, new_records);
-        unsaved = false;
-    }
-    json_destroy(records);
-    records = new_records;
+    return file;
 }
 
 static void
@@ -260,54 +238,63 @@ complain_of_peers(const char *bridge, const struct ovsrec_interface *iface,
     }
 }
 
-static void
-add_entry(const char *bridge, const struct ovsrec_interface *iface,
-          const struct shash *old_entries, struct json *new_records)
+/* Makes the entry and the record of 'name' anew.  Returns true if the record
+ * is not what 'old_records' has. */
+static bool
+update_entry(const char *name, const struct json *old_records)
 {
-    const struct last_good *old = shash_find_data(old_entries, iface->name);
+    const struct ovs_name *n = ovs_names_lookup(name);
+    const struct ovsrec_interface *iface = n ? n->rows.iface : NULL;
+    const struct json *record = state_file_find_options(old_records, name);
+    struct last_good *old = shash_find_and_delete(&entries, name);
+    struct last_good *entry = (iface && (is_port(iface) || n->is_uplink)
+                               ? last_good_create(iface, record) : NULL);
+    bool changed = (entry && record ? !json_equal(entry->record, record)
+                    : entry || record);
+    const char *key = state_file_options_key(name);
 
-    if ((!is_port(iface) && strcmp(iface->type, "hca") != 0
-         && strcmp(iface->type, ROCE_TYPE) != 0)
-        || shash_find(&entries, iface->name)) {
-        return;
-    }
-
-    struct last_good *entry = last_good_create(
-        iface, state_file_find_options(records, iface->name));
+    json_destroy(shash_find_and_delete(json_object(records), key));
     if (entry) {
         entry->opened |= old && old->opened && !entry->peers;
-        complain_of_peers(bridge, iface, entry);
-        shash_add(&entries, iface->name, entry);
-        json_object_put(new_records, state_file_options_key(iface->name),
-                        json_clone(entry->record));
+        complaints_set_cause(NULL, n->name);
+        complain_of_peers(n->rows.bridge->name, iface, entry);
+        shash_add(&entries, name, entry);
+        json_object_put(records, key, json_clone(entry->record));
     }
+    last_good_destroy(old);
+    return changed;
 }
 
-/* Follows a change of the Open_vSwitch database.  Adds complaints. */
+/* Follows a change of the Open_vSwitch database.  Adds complaints.  The first
+ * 'scope' must be everything. */
 void
-last_good_update(const struct ovsdb_idl *idl)
+last_good_update(const struct scope *scope)
 {
-    struct shash old_entries = SHASH_INITIALIZER(&old_entries);
-    struct json *new_records = create_records();
-    const struct ovsrec_bridge *br;
+    struct sset names = SSET_INITIALIZER(&names);
+    const struct shash_node *node;
+    const struct ovs_name *n;
+    struct json *file = NULL;
+    const char *name;
 
     if (!records) {
-        load();
+        file = load();
+        records = create_records();
     }
-    shash_swap(&entries, &old_entries);
-    OVSREC_BRIDGE_FOR_EACH (br, idl) {
-        for (size_t i = 0; i < br->n_ports; i++) {
-            const struct ovsrec_port *port = br->ports[i];
-
-            for (size_t j = 0; j < port->n_interfaces; j++) {
-                add_entry(br->name, port->interfaces[j], &old_entries,
-                          new_records);
-            }
-        }
+    SELECTION_FOR_EACH (node, scope_select(scope, &scope->ports, &entries)) {
+        sset_add(&names, node->name);
     }
-    clear_entries(&old_entries);
-    shash_destroy(&old_entries);
-    save(new_records);
+    SELECTION_FOR_EACH (n, ovs_names_select(scope)) {
+        sset_add(&names, n->name);
+    }
+    SSET_FOR_EACH (name, &names) {
+        unsaved |= update_entry(name, file ? file : records);
+    }
+    if (unsaved || (file && !json_equal(file, records))) {
+        state_writer_put(STATE_FILE_OPTIONS, records);
+        unsaved = false;
+    }
+    json_destroy(file);
+    sset_destroy(&names);
 }
 
 /* Returns the settings in force for 'interface', valid until the next update,
@@ -322,7 +309,12 @@ last_good_lookup(const char *interface)
 void
 last_good_clear(void)
 {
-    clear_entries(&entries);
+    struct shash_node *node;
+
+    SHASH_FOR_EACH (node, &entries) {
+        last_good_destroy(node->data);
+    }
+    shash_clear(&entries);
     json_destroy(records);
     records = NULL;
 }

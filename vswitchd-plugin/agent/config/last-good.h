@@ -31,8 +31,8 @@
 #include "smap.h"
 
 struct json;
-struct ovsdb_idl;
 struct ovsrec_interface;
+struct scope;
 
 struct last_good {
     struct smap options;        /* In force; port_options_parse() or
@@ -43,7 +43,7 @@ struct last_good {
     struct json *record;        /* Its member of the file. */
 };
 
-void last_good_update(const struct ovsdb_idl *);
+void last_good_update(const struct scope *);
 const struct last_good *last_good_lookup(const char *interface);
 void last_good_clear(void);
 

@@ -12,6 +12,7 @@
 #include "agent/config/complaints.h"
 #include "agent/config/host-backup.h"
 #include "agent/config/last-good.h"
+#include "agent/config/ovs-names.h"
 #include "agent/uplink/uplinks.h"
 #include "base/text.h"
 #include "common/definition.h"
@@ -24,7 +25,9 @@
 struct ovs_view {
     struct ovsdb_idl *idl;
     char *remote;
-    unsigned int seqno;         /* Last one that ovs_view_run() reported. */
+    unsigned int seqno;         /* Last one that was read. */
+    bool has_changed;           /* Since ovs_view_run() returned true... */
+    struct scope changes;       /* ...and in what. */
 };
 
 static void
@@ -66,7 +69,7 @@ add_columns(struct ovsdb_idl *idl)
         ovsdb_idl_add_table(idl, tables[i]);
     }
     for (size_t i = 0; i < ARRAY_SIZE(columns); i++) {
-        ovsdb_idl_add_column(idl, columns[i]);
+        ovsdb_idl_track_add_column(idl, columns[i]);
     }
     audit_add_columns(idl);
 }
@@ -79,6 +82,7 @@ ovs_view_create(const char *remote)
 
     view->idl = ovsdb_idl_create(remote, &ovsrec_idl_class, false, true);
     view->remote = xstrdup(remote);
+    view->changes = (struct scope) SCOPE_INITIALIZER(&view->changes, true);
     ovsdb_idl_set_leader_only(view->idl, false);
     add_columns(view->idl);
     host_backup_init(view->idl);
@@ -91,42 +95,76 @@ ovs_view_destroy(struct ovs_view *view)
     if (view) {
         host_backup_destroy();
         last_good_clear();
+        ovs_names_clear();
+        scope_uninit(&view->changes);
         ovsdb_idl_destroy(view->idl);
         free(view->remote);
         free(view);
     }
 }
 
+static const struct smap *
+get_options(const struct ovsrec_interface *iface)
+{
+    const struct last_good *good = last_good_lookup(iface->name);
+
+    return good ? &good->options : &iface->options;
+}
+
+static void
+note_companion(struct ovs_name *n)
+{
+    const struct ovsrec_interface *iface = n->rows.iface;
+    char *name = value_trim(iface && !strcmp(iface->type, "pvrdma")
+                            ? smap_get_def(get_options(iface), "companion", "")
+                            : "");
+
+    free(n->companion);
+    n->companion = name[0] && strcmp(name, n->name) ? xstrdup(name) : NULL;
+    free(name);
+}
+
 /* Decides which settings are in force, and complains of the others. */
 static void
-review(const struct ovs_view *view)
+review(const struct ovs_view *view, const struct scope *scope)
 {
     struct host_config hc;
+    struct ovs_name *n;
 
-    complaints_begin(COMPLAINTS_LOCAL);
+    complaints_begin(COMPLAINTS_LOCAL, scope);
+    last_good_update(scope);
+    SELECTION_FOR_EACH (n, ovs_names_select(scope)) {
+        note_companion(n);
+        audit_name(n);
+    }
+    complaints_set_cause(NULL, NULL);
     ovs_view_get_host(view, &hc);
     complaints_add(NULL, NULL, nullable_xstrdup(hc.problem));
-    last_good_update(view->idl);
-    host_backup_update(hc.has_remote || host_config_has_own_database());
+    host_backup_update(hc.has_remote || host_config_has_own_database(), scope);
     host_config_uninit(&hc);
-    audit_local(view->idl);
+    audit_host(view->idl, scope);
     complaints_end();
 }
 
 /* Takes in what the server sent.  Returns true if the view is complete and
- * has changed since the last call that returned true. */
+ * has changed since the last call that returned true, and then puts the
+ * changes into the empty 'scope'. */
 bool
-ovs_view_run(struct ovs_view *view)
+ovs_view_run(struct ovs_view *view, struct scope *scope)
 {
     ovsdb_idl_run(view->idl);
+    if (view->seqno != ovsdb_idl_get_seqno(view->idl)) {
+        view->seqno = ovsdb_idl_get_seqno(view->idl);
+        view->has_changed = true;
+        ovs_names_update(view->idl, &view->changes);
+    }
     host_backup_run();
-
-    unsigned int seqno = ovsdb_idl_get_seqno(view->idl);
-    if (seqno == view->seqno || !ovs_view_is_complete(view)) {
+    if (!view->has_changed || !ovs_view_is_complete(view)) {
         return false;
     }
-    view->seqno = seqno;
-    review(view);
+    view->has_changed = false;
+    scope_move(scope, &view->changes);
+    review(view, scope);
     return true;
 }
 
@@ -174,39 +212,33 @@ static void
 follow_companion(const struct ovsrec_bridge *br, const char *name,
                  struct port_config *config)
 {
-    for (size_t i = 0; i < br->n_ports; i++) {
-        const struct ovsrec_port *port = br->ports[i];
+    const struct ovs_name *n = ovs_names_lookup(name);
 
-        for (size_t j = 0; j < port->n_interfaces; j++) {
-            const struct ovsrec_interface *iface = port->interfaces[j];
-            if (strcmp(iface->name, name)) {
-                continue;
-            }
-
-            const char *mac = smap_get(&iface->external_ids, "attached-mac");
-            mac = mac ? mac : iface->mac_in_use;
-            char *must = value_parse_mac(mac ? mac : "",
-                                         &config->companion_mac);
-            config->has_companion_mac = !must;
-            free(must);
-            config->policy.is_protected |= port->protected_;
-            config->awaits_companion_mac = !mac;
-            config->companion_policing = policing_of(iface);
-            if (port->n_tag) {
-                config->vlan = port->tag[0];
-            }
-            if (iface->admin_state && !strcmp(iface->admin_state, "down")) {
-                set_problem(config, xasprintf(
-                    "its companion %s is administratively down (ovs-ofctl "
-                    "mod-port %s %s up)", name, SHELL_WORD(br->name),
-                    SHELL_WORD(name)));
-            }
-            return;
-        }
+    if (!n || !n->rows.iface || n->rows.bridge != br) {
+        set_problem(config, xasprintf(
+            "its companion %s is not on bridge %s: add it, or remove "
+            "options:companion", name, br->name));
+        return;
     }
-    set_problem(config, xasprintf("its companion %s is not on bridge %s: add "
-                                  "it, or remove options:companion", name,
-                                  br->name));
+
+    const struct ovsrec_interface *iface = n->rows.iface;
+    const struct ovsrec_port *port = n->rows.port;
+    const char *mac = smap_get(&iface->external_ids, "attached-mac");
+    mac = mac ? mac : iface->mac_in_use;
+    char *must = value_parse_mac(mac ? mac : "", &config->companion_mac);
+    config->has_companion_mac = !must;
+    free(must);
+    config->policy.is_protected |= port->protected_;
+    config->awaits_companion_mac = !mac;
+    config->companion_policing = policing_of(iface);
+    if (port->n_tag) {
+        config->vlan = port->tag[0];
+    }
+    if (iface->admin_state && !strcmp(iface->admin_state, "down")) {
+        set_problem(config, xasprintf(
+            "its companion %s is administratively down (ovs-ofctl mod-port "
+            "%s %s up)", name, SHELL_WORD(br->name), SHELL_WORD(name)));
+    }
 }
 
 static struct port_config *
@@ -224,7 +256,7 @@ port_config_create(const struct ovsrec_open_vswitch *ovs,
                                              DEFINITION_MARK));
     config->defined = config->mark;
     config->definition_id = definition_get_id(&iface->external_ids, 0);
-    smap_clone(&config->options, good ? &good->options : &iface->options);
+    smap_clone(&config->options, get_options(iface));
     config->options_error = good ? nullable_xstrdup(good->error) : NULL;
 
     char *policy_problem = policy_init(&config->policy, iface->name,
@@ -242,12 +274,10 @@ port_config_create(const struct ovsrec_open_vswitch *ovs,
     config->policy.is_protected = port->protected_;
     config->policing = policing_of(iface);
 
-    char *companion = value_trim(smap_get_def(&config->options, "companion",
-                                              ""));
-    if (companion[0] && strcmp(companion, iface->name)) {
+    const char *companion = ovs_names_lookup(iface->name)->companion;
+    if (companion) {
         follow_companion(br, companion, config);
     }
-    free(companion);
     config->has_rules = audit_has_rules(br);
     config->has_iface_id = smap_get_def(&iface->external_ids, "iface-id",
                                         "")[0];
@@ -321,7 +351,7 @@ make_uplink_config(const struct ovsrec_open_vswitch *ovs OVS_UNUSED,
     config->name = xstrdup(iface->name);
     config->bridge = xstrdup(br->name);
     config->options = xmalloc(sizeof *config->options);
-    smap_clone(config->options, good ? &good->options : &iface->options);
+    smap_clone(config->options, get_options(iface));
     config->options_error = good ? good->error : NULL;
     if (port->n_interfaces > 1) {
         config->problem = xasprintf("an uplink cannot be in a bond: give it "
@@ -334,9 +364,11 @@ make_uplink_config(const struct ovsrec_open_vswitch *ovs OVS_UNUSED,
     return config;
 }
 
-/* Adds what 'make' makes of each Interface of 'type' to 'configs', by name. */
+/* Adds what 'make' makes of each Interface of 'type' in 'scope' to 'configs',
+ * by name. */
 static void
-get_configs(const struct ovs_view *view, const char *type,
+get_configs(const struct ovs_view *view, const struct scope *scope,
+            const char *type,
             void *(*make)(const struct ovsrec_open_vswitch *,
                           const struct ovsrec_bridge *,
                           const struct ovsrec_port *,
@@ -345,33 +377,25 @@ get_configs(const struct ovs_view *view, const char *type,
 {
     const struct ovsrec_open_vswitch *ovs
         = ovsrec_open_vswitch_first(view->idl);
-    const struct ovsrec_bridge *br;
+    const struct ovs_name *n;
 
-    if (!ovs) {
-        return;                 /* Bridges exist only under that row. */
-    }
-    OVSREC_BRIDGE_FOR_EACH (br, view->idl) {
-        for (size_t i = 0; i < br->n_ports; i++) {
-            const struct ovsrec_port *port = br->ports[i];
+    SELECTION_FOR_EACH (n, ovs_names_select(scope)) {
+        const struct named_rows *r = &n->rows;
 
-            for (size_t j = 0; j < port->n_interfaces; j++) {
-                const struct ovsrec_interface *iface = port->interfaces[j];
-
-                if (!strcmp(iface->type, type)
-                    && !shash_find(configs, iface->name)) {
-                    shash_add(configs, iface->name,
-                              make(ovs, br, port, iface));
-                }
-            }
+        if (ovs && r->iface && !strcmp(r->iface->type, type)) {
+            shash_add(configs, n->name,
+                      make(ovs, r->bridge, r->port, r->iface));
         }
     }
 }
 
-/* Adds a "struct port_config" for each port of ours to 'configs', by name. */
+/* Adds a "struct port_config" for each port of ours in 'scope' to 'configs',
+ * by name. */
 void
-ovs_view_get_ports(const struct ovs_view *view, struct shash *configs)
+ovs_view_get_ports(const struct ovs_view *view, const struct scope *scope,
+                   struct shash *configs)
 {
-    get_configs(view, "pvrdma", make_port_config, configs);
+    get_configs(view, scope, "pvrdma", make_port_config, configs);
 }
 
 /* Adds a "struct uplink_config" for each uplink of 'type' to 'configs', by
@@ -380,7 +404,7 @@ void
 ovs_view_get_uplinks(const struct ovs_view *view, const char *type,
                      struct shash *configs)
 {
-    get_configs(view, type, make_uplink_config, configs);
+    get_configs(view, &scope_of_all, type, make_uplink_config, configs);
 }
 
 /* Frees all of 'configs', but not the shash itself. */

@@ -54,17 +54,19 @@ struct port_config {
 };
 
 struct ovs_view;
+struct scope;
 
 struct ovs_view *ovs_view_create(const char *remote);
 void ovs_view_destroy(struct ovs_view *);
-bool ovs_view_run(struct ovs_view *);
+bool ovs_view_run(struct ovs_view *, struct scope *);
 void ovs_view_wait(struct ovs_view *);
 struct ovsdb_idl *ovs_view_get_idl(struct ovs_view *);
 
 bool ovs_view_is_complete(const struct ovs_view *);
 void ovs_view_get_host(const struct ovs_view *, struct host_config *);
 const char *ovs_view_get_vm_user(const struct ovs_view *);
-void ovs_view_get_ports(const struct ovs_view *, struct shash *configs);
+void ovs_view_get_ports(const struct ovs_view *, const struct scope *,
+                        struct shash *configs);
 void ovs_view_get_uplinks(const struct ovs_view *, const char *type,
                           struct shash *configs);
 void port_configs_clear(struct shash *configs);

@@ -13,6 +13,7 @@
 #include <sys/eventfd.h>
 
 #include "agent/config/complaints.h"
+#include "agent/util/scope.h"
 #include "common/state-file.h"
 #include "dirs.h"
 #include "fatal-signal.h"
@@ -61,7 +62,7 @@ complain(void)
 {
     const struct file *f;
 
-    complaints_begin(COMPLAINTS_DISK);
+    complaints_begin(COMPLAINTS_DISK, &scope_of_all);
     FILE_FOR_EACH (f) {
         if (f->error) {
             complaints_add(NULL, NULL, xasprintf(

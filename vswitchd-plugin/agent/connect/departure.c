@@ -144,7 +144,7 @@ departure_handle_close(struct channel *c, const struct json *params)
     if (c->far->peer_travels) {
         HMAP_FOR_EACH (w, node, &far_own_session(c)->wishes) {
             if (wish_apply(w, BINDING_AWAIT, c, NULL) & BINDING_HOLD) {
-                registry_refresh_soon();
+                registry_recheck_soon();
             }
         }
     }

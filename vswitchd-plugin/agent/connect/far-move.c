@@ -120,7 +120,7 @@ far_move_pair(struct wish *w, const struct path_decision *d)
     if (w->binding.adapter == BINDING_ADAPTER_DELAYED && may_return(w)
         && w->channel->path == PORT_PATH_TCP) {
         wish_apply(w, BINDING_DELAY_OVER, NULL, NULL);
-        registry_refresh_soon();
+        registry_recheck_soon();
     }
     if (path == PORT_PATH_NONE
         || !path_is_at(d->dst, w->far_host, w->far_port)) {

@@ -876,7 +876,7 @@ far_wish_handle_await(struct wish *w, struct channel *c,
 {
     if (wish_apply(w, BINDING_AWAIT, c, NULL) & BINDING_HOLD
         && (c->far->gone_at || c->resumed)) {
-        registry_refresh_soon();        /* The peer may have arrived. */
+        registry_recheck_soon();    /* The peer may have arrived. */
     }
 }
 

@@ -177,7 +177,7 @@ record_join(struct wish *w, struct channel *c)
                     w->reason);
     }
     if (binding_has_lost_adapter(&w->binding)) {
-        registry_refresh_soon();        /* That begins the delay. */
+        registry_recheck_soon();    /* That begins the delay. */
     }
 }
 

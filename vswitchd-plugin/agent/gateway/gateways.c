@@ -226,7 +226,7 @@ gateways_publish(struct port *port, struct smap *keys)
 {
     if (!smap_equal(keys, &port->gateway_keys)) {
         hmap_swap(&keys->map, &port->gateway_keys.map);
-        cluster_ports_changed();
+        cluster_port_changed(port->name);
         poll_immediate_wake();
         run_soon();
     }
@@ -253,7 +253,7 @@ follow_paths(struct gateway *g)
         free(g->paths);
         g->paths = paths;
         g->n_paths = n;
-        cluster_ports_changed();
+        cluster_port_changed(g->vm);
         poll_immediate_wake();
     } else {
         free(paths);
@@ -422,7 +422,7 @@ judge_nqn(struct gateway *g, struct gateway_config *config)
     if (is_new && token_bucket_withdraw(&g->changes, LOOK_MS)) {
         host_nqns_add(vm, nqn);
         port_remember(vm);
-        cluster_ports_changed();
+        cluster_port_changed(g->vm);
         poll_immediate_wake();
     } else if (is_new) {
         memset(config->nqn, 0, sizeof config->nqn);
@@ -615,7 +615,7 @@ run_gateway(struct gateway *g)
             configure_port(g);
         } else {
             add_port(g);
-            registry_refresh();
+            registry_refresh_port(g->port->name);
         }
     }
     update_retirement(g);

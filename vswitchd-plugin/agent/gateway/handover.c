@@ -151,7 +151,7 @@ gather(void)
     HMAP_FOR_EACH (g, node, gateways_get_all()) {
         begin(g->retirement ? gateways_find_vm(g) : NULL);
     }
-    HMAP_FOR_EACH (p, node, remote_ports_get_all()) {
+    HMAP_FOR_EACH (p, node, remote_ports_get_gateways()) {
         begin(p->gateway_for && smap_get(&p->gateway_keys, GATEWAY_KEY_RETIRES)
               ? find_served(p) : NULL);
     }
@@ -163,7 +163,7 @@ gather(void)
             add_local(gateways_find_vm(g), g);
         }
     }
-    HMAP_FOR_EACH (p, node, remote_ports_get_all()) {
+    HMAP_FOR_EACH (p, node, remote_ports_get_gateways()) {
         if (find_served(p) && shash_find(&handovers, p->gateway_for)) {
             add_remote(find_served(p), p);
         }

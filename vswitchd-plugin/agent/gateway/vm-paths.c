@@ -11,6 +11,7 @@
 
 #include "agent/cluster/cluster.h"
 #include "agent/cluster/remote-ports.h"
+#include "agent/cluster/replica.h"
 #include "agent/gateway/gateway-rows.h"
 #include "agent/gateway/gateways.h"
 #include "agent/port/registry.h"
@@ -18,6 +19,7 @@
 #include "agent/port/vm-session.h"
 #include "agent/util/history.h"
 #include "common/value.h"
+#include "hash.h"
 #include "openvswitch/poll-loop.h"
 #include "openvswitch/shash.h"
 #include "openvswitch/vlog.h"
@@ -91,7 +93,8 @@ vm_paths_find_live(const struct port *vm, struct sset *addresses)
     char text[INET6_ADDRSTRLEN];
 
     find_local(vm, true, addresses);
-    HMAP_FOR_EACH (p, node, remote_ports_get_all()) {
+    HMAP_FOR_EACH_WITH_HASH (p, node, hash_string(vm->name, 0),
+                             remote_ports_get_gateways()) {
         struct gateway_path *paths = NULL;
         size_t n = nullable_string_is_equal(p->gateway_for, vm->name)
                    && !strcmp(p->bridge, vm->bridge)
@@ -116,7 +119,7 @@ announce(const struct port *vm, const char *array, const char *news)
     VLOG_INFO_RL(&rl, "%s: the path to the array %s %s", vm->name, array,
                  news);
     history_add("%s: the path to the array %s %s", vm->name, array, news);
-    cluster_ports_changed();
+    cluster_port_changed(vm->name);
     due = 0;
     poll_immediate_wake();
 }
@@ -257,11 +260,11 @@ vm_paths_wait(void)
 /* A port takes the lost paths of the host that has its VM.  In a new agent
  * that may be this host. */
 void
-vm_paths_read(const struct ovsdb_idl *idl)
+vm_paths_read(const struct replica *db, const struct scope *scope)
 {
     const struct pvrec_port_binding *row = NULL;
 
-    PVREC_PORT_BINDING_FOR_EACH (row, idl) {
+    SELECTION_FOR_EACH (row, replica_select(db, REPLICA_BINDINGS, scope)) {
         struct port *vm = row->up ? registry_lookup(row->port) : NULL;
 
         if (vm && !strcmp(vm->bridge, row->switch_)

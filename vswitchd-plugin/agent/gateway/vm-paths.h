@@ -27,15 +27,16 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-struct ovsdb_idl;
 struct port;
+struct replica;
+struct scope;
 struct sset;
 
 void vm_paths_note_request(const struct port *vm, const uint8_t array[16],
                            bool is_io, uint32_t attempt);
 void vm_paths_run(void);
 void vm_paths_wait(void);
-void vm_paths_read(const struct ovsdb_idl *);
+void vm_paths_read(const struct replica *, const struct scope *);
 void vm_paths_find_live(const struct port *vm, struct sset *addresses);
 
 #endif /* agent/gateway/vm-paths.h */

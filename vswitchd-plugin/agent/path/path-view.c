@@ -16,8 +16,10 @@
 
 struct path_gid {
     struct hmap_node node;      /* In path_view's 'gids', by GID. */
+    struct hmap_node name_node; /* In its 'names', by 'name'. */
     const uint8_t *raw;         /* 16 bytes of 'port'. */
     const struct path_port *port;
+    char name[];                /* Outlives 'port'. */
 };
 
 struct path_native_node {
@@ -29,6 +31,7 @@ void
 path_view_init(struct path_view *view)
 {
     hmap_init(&view->gids);
+    hmap_init(&view->names);
     hmap_init(&view->natives);
     view->is_stale = NULL;
     view->is_partial = NULL;
@@ -46,22 +49,46 @@ path_view_uninit(struct path_view *view)
         free(g);
     }
     hmap_destroy(&view->gids);
+    hmap_destroy(&view->names);
     HMAP_FOR_EACH_SAFE (n, node, &view->natives) {
         free(n);
     }
     hmap_destroy(&view->natives);
 }
 
-/* Adds 'port', which must outlive 'view'. */
+/* Adds 'port'.  Once that changes or ends, it must be removed before the next
+ * question. */
 void
 path_view_add(struct path_view *view, const struct path_port *port)
 {
     for (size_t i = 0; i < port->n_gids; i++) {
-        struct path_gid *g = xmalloc(sizeof *g);
+        size_t size = strlen(port->name) + 1;
+        struct path_gid *g = xmalloc(sizeof *g + size);
 
+        memcpy(g->name, port->name, size);
+        hmap_insert(&view->names, &g->name_node, hash_string(g->name, 0));
         g->raw = port->gids[i];
         g->port = port;
         hmap_insert(&view->gids, &g->node, hash_bytes(g->raw, 16, 0));
+    }
+}
+
+/* Removes the ports called 'name', of all switches and hosts. */
+void
+path_view_remove(struct path_view *view, const char *name)
+{
+    struct hmap_node *node = hmap_first_with_hash(&view->names,
+                                                  hash_string(name, 0));
+
+    while (node) {
+        struct path_gid *g = CONTAINER_OF(node, struct path_gid, name_node);
+
+        node = hmap_next_with_hash(node);
+        if (!strcmp(g->name, name)) {
+            hmap_remove(&view->names, &g->name_node);
+            hmap_remove(&view->gids, &g->node);
+            free(g);
+        }
     }
 }
 

@@ -151,6 +151,7 @@ struct path_route {
 /* State of the switch, as this host sees it. */
 struct path_view {
     struct hmap gids;           /* Contains "struct path_gid"s. */
+    struct hmap names;          /* The same, by port. */
     struct hmap natives;        /* Contains "struct path_native_node"s. */
     bool (*is_stale)(void);     /* Is the database away?  May be NULL. */
     bool (*is_partial)(void);   /* Are hosts still to fill it?  Likewise. */
@@ -200,6 +201,7 @@ struct path_step {
 void path_view_init(struct path_view *);
 void path_view_uninit(struct path_view *);
 void path_view_add(struct path_view *, const struct path_port *);
+void path_view_remove(struct path_view *, const char *name);
 void path_view_add_native(struct path_view *, const struct path_native *);
 const struct path_native *path_view_find_native(const struct path_view *,
                                                 const char *bridge,

@@ -58,7 +58,7 @@ set_turn(struct port *port, uint64_t number, uint64_t image)
         turn->number = number;
         turn->image = image;
         port_remember(port);
-        cluster_ports_changed();
+        cluster_port_changed(port->name);
     }
 }
 
@@ -109,7 +109,7 @@ mobility_run(void)
 
     REGISTRY_FOR_EACH_PORT (port) {
         if (derive_flags(port)) {
-            registry_refresh_soon();
+            registry_refresh_port_soon(port->name);
         }
     }
 }
@@ -235,7 +235,7 @@ mobility_note_saved(struct port *port)
 
     if (own->number) {
         set_turn(port, own->number | 1, own->image);
-        registry_refresh_soon();
+        registry_refresh_port_soon(port->name);
     }
 }
 
@@ -281,11 +281,11 @@ mobility_note_running(struct port *port)
     set_turn(port, port->mobility.turn.number, 0);
     if (!port->mobility.has_gone_on) {
         port->mobility.has_gone_on = true;
-        cluster_ports_changed();
+        cluster_port_changed(port->name);
     }
     if (port->mobility.turn.number) {
         derive_flags(port);
         port->path.moving = port_stands_by(port) && port->mobility.turn.moving;
-        registry_refresh_soon();
+        registry_refresh_port_soon(port->name);
     }
 }

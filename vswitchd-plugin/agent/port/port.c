@@ -28,6 +28,7 @@
 #include "openvswitch/json.h"
 #include "openvswitch/poll-loop.h"
 #include "openvswitch/vlog.h"
+#include "simap.h"
 #include "timeval.h"
 #include "util.h"
 #include "wire/port-msg-vm.h"
@@ -38,6 +39,32 @@ VLOG_DEFINE_THIS_MODULE(pvrdma_port);
 #define MEND_MS 1000            /* Between two attempts at a socket. */
 
 static void port_ready(struct event_source *, uint32_t events);
+
+/* The number of ports on each switch that has any. */
+static struct simap switches = SIMAP_INITIALIZER(&switches);
+
+/* Adds the names of the switches that have ports here to 'names'. */
+void
+port_add_switches(struct sset *names)
+{
+    const struct simap_node *node;
+
+    SIMAP_FOR_EACH (node, &switches) {
+        sset_add(names, node->name);
+    }
+}
+
+/* Takes 'port' off its switch, if it has one. */
+static void
+leave_switch(struct port *port)
+{
+    struct simap_node *node = simap_find(&switches, port->bridge);
+
+    if (node && !--node->data) {
+        simap_delete(&switches, node);
+    }
+    free(port->bridge);
+}
 
 /* Creates an unconfigured port; its QP numbers begin at 'first_qpn'. */
 struct port *
@@ -143,7 +170,7 @@ port_destroy(struct port *port, bool remove_socket)
     free(port->loss);
     free(port->gateway_for);
     smap_destroy(&port->gateway_keys);
-    free(port->bridge);
+    leave_switch(port);
     free(port->name);
     free(port);
 }
@@ -379,8 +406,9 @@ port_configure(struct port *port, const struct port_config *config,
         close_socket(port);     /* The next socket has another mode. */
     }
     if (moved) {
-        free(port->bridge);
+        leave_switch(port);
         port->bridge = xstrdup(config->bridge);
+        simap_increase(&switches, port->bridge, 1);
         port->namespace_id = host_key_namespace(key, port->bridge,
                                                 port->name);
         /* Its programs stay when it moves to another bridge, and so do their

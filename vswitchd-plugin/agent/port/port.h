@@ -173,6 +173,7 @@ struct port {
     char outdated[160];         /* The last refusal of port/outdated.h... */
     long long int outdated_until;       /* ...and until when it is shown. */
     uint64_t reported_activity; /* See report_port_changes(). */
+    uint64_t n_refreshes;       /* By registry.c. */
 };
 
 /* Returns what of the configuration is not in force although 'port' may be up,
@@ -262,6 +263,7 @@ port_is_native(const struct port *port)
 
 struct port *port_create(const char *name, uint32_t first_qpn);
 void port_destroy(struct port *, bool remove_socket);
+void port_add_switches(struct sset *names);
 
 bool port_configure(struct port *, const struct port_config *,
                     const struct host_key *);

@@ -5,18 +5,19 @@
 
 #include "agent/port/registry.h"
 
-#include <arpa/inet.h>
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "agent/cluster/cluster.h"
 #include "agent/cluster/host-claim.h"
+#include "agent/cluster/last-policy.h"
 #include "agent/cluster/logical-ports.h"
 #include "agent/cluster/remote-ports.h"
 #include "agent/config/ovs-view.h"
 #include "agent/peer/peers.h"
 #include "agent/port/down-list.h"
+#include "agent/port/gid-claims.h"
 #include "agent/port/port-memory.h"
 #include "agent/port/port-socket.h"
 #include "agent/port/session.h"
@@ -35,11 +36,18 @@
 
 VLOG_DEFINE_THIS_MODULE(pvrdma_registry);
 
-/* How often all ports were checked anew, which takes time: coverage/show. */
+/* How often ports were checked anew, and how many: coverage/show. */
 COVERAGE_DEFINE(registry_refresh);
+COVERAGE_DEFINE(registry_port_checked);
 
 static uint64_t seqno;          /* See registry_get_seqno(). */
-static bool refresh_due;        /* See registry_refresh_soon(). */
+
+/* Is registry_run() to refresh, and what? */
+static bool refresh_due;
+static struct scope due = SCOPE_INITIALIZER(&due, false);
+
+/* What was refreshed while the cluster's rows were known only in part. */
+static struct scope undecided = SCOPE_INITIALIZER(&undecided, true);
 
 static struct hmap ports = HMAP_INITIALIZER(&ports);
 static struct path_view view;
@@ -167,20 +175,54 @@ compare_ports(const void *a_, const void *b_)
     return strcmp((*a)->name, (*b)->name);
 }
 
+/* Selects the "struct port"s in 'scope'. */
+struct selection
+registry_select(const struct scope *scope)
+{
+    struct selection s = { .n = 0 };
+    const struct port *port;
+    const char *name;
+
+    if (scope->all) {
+        HMAP_FOR_EACH (port, node, &ports) {
+            selection_add(&s, port);
+        }
+    } else {
+        SSET_FOR_EACH (name, &scope->ports) {
+            selection_add(&s, registry_lookup(name));
+        }
+    }
+    return s;
+}
+
+static const struct port **
+sort(struct selection s, size_t *n)
+{
+    if (s.n) {
+        qsort((void *) s.items, s.n, sizeof *s.items, compare_ports);
+    }
+    *n = s.n;
+    return (const struct port **) s.items;
+}
+
 /* Returns the '*n' ports by name, in an array that the caller frees. */
 const struct port **
 registry_get_sorted(size_t *n)
 {
-    const struct port **sorted = xcalloc(hmap_count(&ports) + 1,
-                                         sizeof *sorted);
+    return sort(registry_select(&scope_of_all), n);
+}
+
+/* Likewise, those that 'count'. */
+const struct port **
+registry_sort_some(bool (*count)(const struct port *), size_t *n)
+{
+    struct selection some = { .n = 0 };
     const struct port *port;
 
-    *n = 0;
     HMAP_FOR_EACH (port, node, &ports) {
-        sorted[(*n)++] = port;
+        selection_add(&some, count(port) ? port : NULL);
     }
-    qsort(sorted, *n, sizeof *sorted, compare_ports);
-    return sorted;
+    return sort(some, n);
 }
 
 static void
@@ -239,6 +281,8 @@ registry_destroy(bool remove_sockets)
     /* Peers that are still to be told goodbye look at them. */
     hmap_destroy(&ports);
     hmap_init(&ports);
+    undecided.all = true;
+    gid_claims_update(&undecided, registry_select(&undecided));
     path_view_uninit(&view);
     path_view_init(&view);
     free(own_name);
@@ -265,85 +309,6 @@ add_port(const char *name)
 
     hmap_insert(&ports, &port->node, hash_string(name, 0));
     return port;
-}
-
-/* Duplicate GIDs. */
-
-/* Who has a GID on a switch and VLAN: "bridge/vlan/gid" to port. */
-static char *
-claim_key(const struct port *port, size_t i)
-{
-    char gid[INET6_ADDRSTRLEN];
-
-    inet_ntop(AF_INET6, port->id.gids[i], gid, sizeof gid);
-    return xasprintf("%s/%u/%s", port->bridge, port->vlan, gid);
-}
-
-static void
-claim_gids(struct port *port, struct shash *claims)
-{
-    char *conflict = NULL;
-
-    for (size_t i = 0; i < port->id.n_gids && !conflict; i++) {
-        char *key = claim_key(port, i);
-        const struct port *owner = shash_find_data(claims, key);
-
-        if (owner) {
-            conflict = xasprintf("port %s on the same switch and VLAN has "
-                                 "gid %s: give one of them another address",
-                                 owner->name, strrchr(key, '/') + 1);
-        }
-        free(key);
-    }
-    for (size_t i = 0; i < port->id.n_gids && !conflict; i++) {
-        char *key = claim_key(port, i);
-
-        shash_add_once(claims, key, port);
-        free(key);
-    }
-    port_set_conflict(port, conflict);
-}
-
-/* Ports claim GIDs in this order: one that keeps the GIDs it had, then one
- * that has 'changed' ones, then the others.  Among those a faulty one is
- * behind, and then one that had to stand back before: so after a restart each
- * has what it had.  Last are those that the cluster denies them.  (That
- * another host has a GID is no reason: that follows from the claims here, and
- * the ports would take turns.) */
-#define N_CLAIM_RANKS 10
-static int
-claim_rank(const struct port *port, const struct sset *changed)
-{
-    return port->has_gids ? sset_contains(changed, port->name)
-           : 2 + port_is_faulty(port) + 2 * port->refused + 4 * port->denied;
-}
-
-static void
-resolve_gids(const struct port **sorted, size_t n, const struct sset *changed)
-{
-    struct shash claims = SHASH_INITIALIZER(&claims);
-
-    for (int rank = 0; rank < N_CLAIM_RANKS; rank++) {
-        for (size_t i = 0; i < n; i++) {
-            struct port *port = CONST_CAST(struct port *, sorted[i]);
-
-            if (claim_rank(port, changed) != rank) {
-                continue;
-            }
-            if (port_wants_gids(port)) {
-                claim_gids(port, &claims);
-            } else {
-                port_set_conflict(port, NULL);
-            }
-        }
-    }
-    for (size_t i = 0; i < n; i++) {
-        if (port_wants_gids(sorted[i])) {
-            port_set_refused(CONST_CAST(struct port *, sorted[i]),
-                             sorted[i]->conflict);
-        }
-    }
-    shash_destroy(&claims);
 }
 
 /* Following the database. */
@@ -381,17 +346,18 @@ reconcile_directories(const struct shash *configs)
     reconciled = true;
 }
 
-/* Adds and removes ports and configures all.  Adds those whose guests must
- * be told to 'changed'. */
+/* Adds, removes and configures the ports in 'scope'.  Adds those whose guests
+ * must be told to 'changed'. */
 static void
-configure_ports(const struct shash *configs, struct sset *changed)
+configure_ports(const struct shash *configs, const struct scope *scope,
+                struct sset *changed)
 {
     struct shash_node *node;
     struct port *port;
 
     /* All sessions first: they have to do with each other, and 'view' still
      * shows their ports. */
-    HMAP_FOR_EACH (port, node, &ports) {
+    SELECTION_FOR_EACH (port, registry_select(scope)) {
         if (!port->gateway_for && !shash_find(configs, port->name)) {
             VLOG_INFO("%s: port removed", port->name);
             history_add("port %s removed", port->name);
@@ -400,7 +366,7 @@ configure_ports(const struct shash *configs, struct sset *changed)
         }
     }
     session_reap();
-    HMAP_FOR_EACH_SAFE (port, node, &ports) {
+    SELECTION_FOR_EACH (port, registry_select(scope)) {
         if (!port->gateway_for && !shash_find(configs, port->name)) {
             remove_port(port, true);
         }
@@ -439,30 +405,69 @@ update_loss(struct port *port)
     free(denial);
 }
 
-/* Derives all ports' states and the view for path decisions. */
 static void
-update_states(struct sset *changed)
+clear_view(const struct scope *scope)
+{
+    const char *name;
+
+    if (scope->all) {
+        path_view_uninit(&view);
+        path_view_init(&view);
+    }
+    SSET_FOR_EACH (name, &scope->ports) {
+        path_view_remove(&view, name);
+    }
+}
+
+static bool
+is_down(const struct port *port)
+{
+    return !port->path.up;
+}
+
+static void
+list_down_ports(void)
 {
     size_t n;
-    const struct port **sorted = registry_get_sorted(&n);
+    const struct port **down = registry_sort_some(is_down, &n);
 
+    down_list_update(down, n);
+    free((void *) down);
+}
+
+/* Derives the states of the ports in 'scope', which it widens, and their part
+ * of the view for path decisions. */
+static void
+update_states(struct scope *scope, struct sset *changed)
+{
+    size_t n;
+
+    gid_claims_update(scope, registry_select(scope));
+
+    const struct port **sorted = sort(registry_select(scope), &n);
+    COVERAGE_ADD(registry_port_checked, n);
     own_host.uplinks = uplinks_get_paths(&own_host.n_uplinks);
     for (size_t i = 0; i < n; i++) {
         separation_update(CONST_CAST(struct port *, sorted[i]));
     }
-    resolve_gids(sorted, n, changed);
-    path_view_uninit(&view);
-    path_view_init(&view);
+    gid_claims_resolve(sorted, n, changed);
+    clear_view(scope);
     for (size_t i = 0; i < n; i++) {
         struct port *port = CONST_CAST(struct port *, sorted[i]);
         bool was_up = port->path.up;
         bool was_held = port->path.hold;
+        bool had_gids = port->has_gids;
+        bool was_denied = port->denied;
 
+        port->n_refreshes++;
         mobility_update(port, own_host.name);
         update_loss(port);
         bool limit_changed = port_update_state(port, &own_host);
         port->has_gids = port_wants_gids(port) && !port->conflict
                          && !port->loss;
+        if ((had_gids && !port->has_gids) || was_denied != port->denied) {
+            registry_refresh_port_soon(port->name);     /* Its rank is new. */
+        }
         path_view_add(&view, &port->path);
         if (limit_changed || (was_held && !port->path.hold)) {
             sset_add(changed, port->name);
@@ -479,60 +484,119 @@ update_states(struct sset *changed)
         }
     }
     if (reconciled) {
-        down_list_update(sorted, n);
+        list_down_ports();
     }
     peers_refresh_reachability();
-    remote_ports_add_to_view(&view);
+    remote_ports_add_to_view(&view, scope);
     view.is_unread = is_database_unread;
     view.find_route = host_routes_find;
     free(sorted);
 }
 
-/* Takes in what changed of ports, here or elsewhere, and tells the guests of
- * those that are in 'changed'. */
-static void
-refresh(struct sset *changed)
+static bool
+is_cluster_known(void)
 {
+    return cluster_is_complete() && !last_policy_is_stale();
+}
+
+static void
+follow_logical_port(struct port *port, struct sset *changed)
+{
+    const struct logical_port *lp = logical_port_lookup(port->bridge,
+                                                        port->name);
+
+    if (lp && lp->namespace_id) {
+        port->namespace_id = lp->namespace_id;
+    }
+    if (port_follow_vlan(port)) {
+        sset_add(changed, port->name);
+    }
+}
+
+/* Takes in what changed of the ports in 'some', here or elsewhere, and tells
+ * the guests of those that are in 'changed', which it destroys. */
+static void
+refresh(const struct scope *some, struct sset *changed)
+{
+    struct scope scope = SCOPE_INITIALIZER(&scope, false);
+    struct port *port;
     const char *name;
 
     COVERAGE_INC(registry_refresh);
     seqno++;
-    update_states(changed);
+    scope_add(&scope, some);
+    if (is_cluster_known()) {
+        scope_move(&scope, &undecided);
+    }
+    SELECTION_FOR_EACH (port, registry_select(&scope)) {
+        follow_logical_port(port, changed);
+    }
+    update_states(&scope, changed);
     port_observer->switch_changed();
     SSET_FOR_EACH (name, changed) {
         notify_sessions(registry_lookup(name));
         port_observer->port_changed(registry_lookup(name));
     }
-    cluster_ports_changed();
+    cluster_ports_changed(&scope);
+    if (!is_cluster_known()) {
+        scope_add(&undecided, &scope);
+    }
+    scope_uninit(&scope);
+    sset_destroy(changed);
 }
 
-/* Other hosts' ports, or who holds ours, have changed. */
+/* Something has changed that the ports in 'scope' depend on, here or on other
+ * hosts.  Whatever 'scope' is, all connections are looked at again. */
 void
-registry_refresh(void)
+registry_refresh(const struct scope *scope)
 {
     struct sset changed = SSET_INITIALIZER(&changed);
-    struct port *port;
 
-    HMAP_FOR_EACH (port, node, &ports) {
-        const struct logical_port *lp = logical_port_lookup(port->bridge,
-                                                            port->name);
-        if (lp && lp->namespace_id) {
-            port->namespace_id = lp->namespace_id;
-        }
-        if (port_follow_vlan(port)) {
-            sset_add(&changed, port->name);
-        }
-    }
-    refresh(&changed);
-    sset_destroy(&changed);
+    refresh(scope, &changed);
 }
 
-/* Has registry_run() do that, for a caller that is handling a session. */
+static void
+refresh_port(const char *name, struct sset *changed)
+{
+    struct scope scope = SCOPE_INITIALIZER(&scope, false);
+
+    sset_add(&scope.ports, name);
+    refresh(&scope, changed);
+    scope_uninit(&scope);
+}
+
 void
-registry_refresh_soon(void)
+registry_refresh_port(const char *name)
+{
+    struct sset changed = SSET_INITIALIZER(&changed);
+
+    refresh_port(name, &changed);
+}
+
+/* Has only the connections looked at again. */
+void
+registry_recheck(void)
+{
+    struct scope none = SCOPE_INITIALIZER(&none, false);
+
+    registry_refresh(&none);
+}
+
+/* These two leave that to registry_run(), for a caller that is handling a
+ * session. */
+
+void
+registry_recheck_soon(void)
 {
     refresh_due = true;
     poll_immediate_wake();
+}
+
+void
+registry_refresh_port_soon(const char *name)
+{
+    sset_add(&due.ports, name);
+    registry_recheck_soon();
 }
 
 /* Sets the name under which others know this host. */
@@ -550,9 +614,10 @@ registry_set_judge(path_judge *judge)
     own_host.judge = judge;
 }
 
-/* Makes the ports what 'configs', "struct port_config"s by name, want. */
+/* Makes the ports in 'scope' what 'configs', "struct port_config"s by name,
+ * want.  The first scope must be everything. */
 void
-registry_update(const struct shash *configs)
+registry_update(const struct shash *configs, const struct scope *scope)
 {
     struct sset changed = SSET_INITIALIZER(&changed);
 
@@ -562,20 +627,20 @@ registry_update(const struct shash *configs)
     }
     /* Who loses a session tells its partners, by some path. */
     own_host.uplinks = uplinks_get_paths(&own_host.n_uplinks);
-    configure_ports(configs, &changed);
+    configure_ports(configs, scope, &changed);
     if (port_socket_reclaim()) {
         struct port *port;
 
         HMAP_FOR_EACH (port, node, &ports) {
             port_restore_socket(port);
         }
+        scope = &scope_of_all;
     }
-    refresh(&changed);
-    sset_destroy(&changed);
+    refresh(scope, &changed);
 }
 
-/* Adds the port of the NVMe gateway of the port 'vm'.  registry_refresh() or
- * registry_update() must follow. */
+/* Adds the port of the NVMe gateway of the port 'vm'.  registry_refresh_port()
+ * or the first registry_update() must follow. */
 struct port *
 registry_add_gateway(const struct port_config *config, const char *vm)
 {
@@ -595,32 +660,38 @@ registry_change_gateway(struct port *port, const struct port_config *config)
     if (port_configure(port, config, &host_key)) {
         sset_add(&changed, port->name);
     }
-    refresh(&changed);
-    sset_destroy(&changed);
+    refresh_port(port->name, &changed);
 }
 
 void
 registry_remove_gateway(struct port *port)
 {
+    char *name = xstrdup(port->name);
+
     withdraw_port(port);
     remove_port(port, true);
-    registry_refresh();
+    registry_refresh_port(name);
+    free(name);
 }
 
 /* Resumes ports that waited for time. */
 void
 registry_run(void)
 {
-    bool mended = false;
+    struct scope scope = SCOPE_INITIALIZER(&scope, false);
     struct port *port;
 
     HMAP_FOR_EACH (port, node, &ports) {
         port_run(port);
-        mended = port_mend_socket(port) || mended;
+        if (port_mend_socket(port)) {
+            sset_add(&due.ports, port->name);
+        }
     }
-    if (mended || refresh_due) {
+    if (refresh_due || !sset_is_empty(&due.ports)) {
         refresh_due = false;
-        registry_refresh();
+        scope_move(&scope, &due);
+        registry_refresh(&scope);
+        scope_uninit(&scope);
     }
 }
 

@@ -7,23 +7,21 @@
 /* The ports of this host.
  * =======================
  *
- * Follows the database: creates, changes and removes ports, decides who of
- * two ports keeps a GID, and has bindings looked at again.
+ * Follows the database: creates, changes and removes ports, derives their
+ * states, and has bindings looked at again.
  *
  * Place: fed by the main loop with ovs-view.h's configurations; asked
  * by connect, handlers and the commands.
  *
  * Life cycle: registry_init() once, registry_update() for each change of the
- * database, registry_destroy() at exit.
- *
- * Duplicate GIDs: a port that is up keeps what it has, and the later one is
- * down; among ports that come at the same time the name decides. */
+ * database, registry_destroy() at exit. */
 
 #include <stdbool.h>
 #include <stdint.h>
 
 #include "agent/path/path.h"
 #include "agent/port/port.h"
+#include "agent/util/scope.h"
 #include "agent/util/ticket.h"
 #include "openvswitch/hmap.h"
 
@@ -32,9 +30,12 @@ struct shash;
 char *registry_init(const char *rundir);
 void registry_randomize_qpns(void);
 void registry_destroy(bool remove_sockets);
-void registry_update(const struct shash *configs);
-void registry_refresh(void);
-void registry_refresh_soon(void);
+void registry_update(const struct shash *configs, const struct scope *);
+void registry_refresh(const struct scope *);
+void registry_refresh_port(const char *name);
+void registry_refresh_port_soon(const char *name);
+void registry_recheck(void);
+void registry_recheck_soon(void);
 void registry_set_judge(path_judge *);
 void registry_set_host_name(const char *name);
 struct port *registry_add_gateway(const struct port_config *, const char *vm);
@@ -57,7 +58,10 @@ const struct path_view *registry_get_view(void);
 
 struct port *registry_lookup(const char *name);
 char *registry_find(const char *name, const struct port **);
+struct selection registry_select(const struct scope *);
 const struct port **registry_get_sorted(size_t *n);
+const struct port **registry_sort_some(bool (*count)(const struct port *),
+                                       size_t *n);
 const struct hmap *registry_get_ports(void);
 #define REGISTRY_FOR_EACH_PORT(PORT)                    \
     HMAP_FOR_EACH (PORT, node, registry_get_ports())

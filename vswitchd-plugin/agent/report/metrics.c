@@ -633,14 +633,15 @@ static void
 put_definitions(struct page *page)
 {
     const struct definitions *definitions = definitions_get();
+    const struct port_map_node *node;
     const char *bridge;
 
     SSET_FOR_EACH (bridge, &definitions->bridges) {
         label_definition(page, bridge, "bridge", bridge);
         put(page, M_FAILED, realise_has_failed(bridge, NULL));
     }
-    for (size_t i = 0; i < definitions->n; i++) {
-        const struct definition *d = definitions->all[i];
+    PORT_MAP_FOR_EACH (node, &definitions->all) {
+        const struct definition *d = node->data;
         const struct remote_port *far = remote_port_lookup(d->bridge, d->name);
 
         label_definition(page, d->bridge,

@@ -3,6 +3,7 @@
  */
 #include <config.h>
 
+#include "agent/config/complaints.h"
 #include "agent/report/report-private.h"
 
 #include <arpa/inet.h>
@@ -170,13 +171,13 @@ get_pinned(const struct uplink *u)
     return usage_get(u).pinned;
 }
 
-/* Returns a number that changes with any counter of 'port' and when its last
- * session ends. */
+/* Returns a number that changes with the state and any counter of 'port', and
+ * when its last session ends. */
 static uint64_t
 get_activity(const struct port *port)
 {
     uint64_t n = port->n_accepted + port->n_refused + port->n_violations
-                 + port->n_denied
+                 + port->n_denied + port->n_refreshes
                  + port->n_tickets_refused + port->calls_group.n_served;
 
     for (size_t i = 0; i < ARRAY_SIZE(port->past_refusals); i++) {
@@ -185,13 +186,37 @@ get_activity(const struct port *port)
     return 2 * n + (port->n_sessions != 0);
 }
 
+/* Adds a null to 'ports' for each name of earlier answers that is gone. */
+static void
+put_removed(struct json *ports)
+{
+    static struct sset known = SSET_INITIALIZER(&known);
+    static uint64_t seqno;
+    const struct shash_node *node;
+    const char *name;
+
+    if (seqno == registry_get_seqno()) {
+        return;
+    }
+    seqno = registry_get_seqno();
+    SHASH_FOR_EACH (node, json_object(ports)) {
+        sset_add(&known, node->name);
+    }
+    SSET_FOR_EACH_SAFE (name, &known) {
+        if (!registry_lookup(name) && !shash_find(json_object(ports), name)) {
+            json_object_put(ports, name, json_null_create());
+            sset_delete(&known, SSET_NODE_FROM_NAME(name));
+        }
+    }
+}
+
 /* Returns what may have changed in the ports' status since the answer that had
  * 'token', which may be NULL, as an object with these members:
  *
  *     token    for the next call
  *     whole    true if "ports" has all ports, false if it omits idle ones
  *     ports    by port, what the switch publishes in Interface:status and
- *              :statistics
+ *              :statistics, or null if the port is gone
  *
  * Only the latest token is known; any other one gets a whole answer. */
 struct json *
@@ -200,8 +225,9 @@ report_port_changes(const char *token)
     static char last_token[UUID_LEN + 1];
     static uint64_t last_seqno;
 
+    uint64_t seqno = complaints_get_seqno();
     bool whole = !token || !token[0] || strcmp(token, last_token)
-                 || last_seqno != registry_get_seqno();
+                 || last_seqno != seqno;
     struct json *ports = json_object_create();
     struct port *port;
 
@@ -215,10 +241,11 @@ report_port_changes(const char *token)
     }
     uplinks_report_status(ports, get_pinned);
     roce_uplinks_report_status(ports);
+    put_removed(ports);
 
     struct uuid uuid = uuid_random();
     snprintf(last_token, sizeof last_token, UUID_FMT, UUID_ARGS(&uuid));
-    last_seqno = registry_get_seqno();
+    last_seqno = seqno;
 
     struct json *json = json_object_create();
     json_object_put_string(json, "token", last_token);

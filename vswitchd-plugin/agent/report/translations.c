@@ -56,14 +56,14 @@ static void
 gather(struct rows *rows)
 {
     size_t n_ports;
-    const struct port **ports = registry_get_sorted(&n_ports);
+    const struct port **ports = registry_sort_some(may_have_rows, &n_ports);
 
     rows->n = rows->n_omitted = 0;
     simap_clear(&omissions);
     for (size_t i = 0; i < n_ports; i++) {
         const struct port *port = ports[i];
         size_t n = 0, j = 0;
-        struct qp_ids *list = !may_have_rows(port) ? NULL : qp_ids_list(
+        struct qp_ids *list = qp_ids_list(
             port, !port_ids_are_translated(&port->options), &n);
 
         while (j < n && rows->n < TRANSLATIONS_MAX) {

@@ -98,7 +98,6 @@ void
 vm_health_run(void)
 {
     struct port *port = NULL;
-    bool has_changed = false;
 
     if (time_msec() < get_due()) {
         return;
@@ -108,17 +107,18 @@ vm_health_run(void)
     is_watching = false;
     REGISTRY_FOR_EACH_PORT (port) {
         if (port->for_vm || port->gateway_for) {
-            has_changed |= port->health.told_crashes != port->n_crashes;
+            bool has_changed = port->health.told_crashes != port->n_crashes;
+
             port->health.told_crashes = port->n_crashes;
             has_changed |= follow_live(port);
             has_changed |= follow_slow(port);
             has_changed |= follow_waiting(port);
             is_watching |= port->n_sessions || port->health.is_starved;
+            if (has_changed) {
+                cluster_port_changed(port->name);
+                poll_immediate_wake();
+            }
         }
-    }
-    if (has_changed) {
-        cluster_ports_changed();
-        poll_immediate_wake();
     }
 }
 

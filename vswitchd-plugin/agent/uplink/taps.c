@@ -11,6 +11,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "agent/config/ovs-names.h"
 #include "base/text.h"
 #include "common/roce-options.h"
 #include "openvswitch/json.h"
@@ -34,8 +35,8 @@ VLOG_DEFINE_THIS_MODULE(pvrdma_taps);
 static struct shash taps = SHASH_INITIALIZER(&taps);
 static struct ovsdb_idl *idl;
 static struct ovsdb_idl_txn *txn;       /* Under way, or NULL. */
-static unsigned int seqno;      /* Of 'idl' at the last comparison. */
-static bool stale;              /* Have the taps changed since? */
+static bool stale;              /* Is a comparison due? */
+static bool has_rows;           /* Did the last one find rows of taps? */
 static bool changed;            /* For taps_run() to return. */
 static long long int retry_at = LLONG_MAX;
 static long long int claims_end;        /* 0: no comparison yet. */
@@ -44,9 +45,9 @@ void
 taps_init(struct ovsdb_idl *ovs_idl)
 {
     idl = ovs_idl;
-    ovsdb_idl_add_column(idl, &ovsrec_interface_col_ofport);
-    ovsdb_idl_add_column(idl, &ovsrec_interface_col_mtu);
-    ovsdb_idl_add_column(idl, &ovsrec_bridge_col_datapath_type);
+    ovsdb_idl_track_add_column(idl, &ovsrec_interface_col_ofport);
+    ovsdb_idl_track_add_column(idl, &ovsrec_interface_col_mtu);
+    ovsdb_idl_track_add_column(idl, &ovsrec_bridge_col_datapath_type);
 }
 
 static void
@@ -326,6 +327,7 @@ sync_bridge(const struct ovsrec_bridge *br)
 
     for (size_t i = 0; i < br->n_ports; i++) {
         if (get_mark(br->ports[i])) {
+            has_rows = true;
             sset_add(&present, br->ports[i]->name);
             sync_port(br, br->ports[i], mtus);
         }
@@ -392,8 +394,7 @@ compare(bool is_retry)
     const struct ovsrec_bridge *br;
 
     claims_end = claims_end ? claims_end : time_msec() + CLAIM_MS;
-    seqno = ovsdb_idl_get_seqno(idl);
-    stale = false;
+    stale = has_rows = false;
     if (is_retry) {
         retry_at = LLONG_MAX;
         changed = true;
@@ -407,6 +408,18 @@ compare(bool is_retry)
     close_unwanted(is_retry && !txn);
 }
 
+/* The rows in 'scope' have changed.  Any row can change a tap's MTU. */
+void
+taps_follow(const struct scope *scope)
+{
+    const struct ovs_name *n;
+
+    stale |= scope->all || has_rows || !shash_is_empty(&taps);
+    SELECTION_FOR_EACH (n, ovs_names_select(scope)) {
+        stale |= n->rows.port && get_mark(n->rows.port);
+    }
+}
+
 /* Makes the rows follow the taps.  Returns true if another round is needed,
  * because the state of a tap has changed or a step is to be repeated. */
 bool
@@ -417,8 +430,7 @@ taps_run(void)
     }
 
     bool is_retry = time_msec() >= retry_at;
-    if (!txn && ovsdb_idl_has_ever_connected(idl)
-        && (stale || is_retry || seqno != ovsdb_idl_get_seqno(idl))) {
+    if (!txn && ovsdb_idl_has_ever_connected(idl) && (stale || is_retry)) {
         compare(is_retry);
     }
 

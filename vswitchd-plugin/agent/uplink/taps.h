@@ -19,6 +19,7 @@
 #include "agent/uplink/tap-device.h"
 
 struct ovsdb_idl;
+struct scope;
 
 struct tap_config {
     struct tap_request device;  /* Used when the tap is made. */
@@ -49,6 +50,7 @@ void taps_begin(void);
 const struct tap *taps_want(const struct tap_config *);
 const struct tap *taps_lookup(const uint8_t id[TAP_ID_SIZE]);
 bool taps_adopt(const uint8_t id[TAP_ID_SIZE], int fd);
+void taps_follow(const struct scope *);
 bool taps_run(void);
 void taps_wait(void);
 struct json *taps_report_nics(void);
