@@ -209,6 +209,17 @@ lose_by_truncation(uint8_t *base)
     return false;
 }
 
+/* An atomic has no last page but its first. */
+static enum ibv_wr_opcode next_opcode;
+
+static bool
+lose_last_page(uint8_t *base)
+{
+    CHECK(!ftruncate(file_fd, next_opcode == IBV_WR_ATOMIC_FETCH_AND_ADD
+                              ? PAGE : LENGTH));
+    return false;
+}
+
 static bool
 lose_by_shmdt(uint8_t *base)
 {
@@ -237,6 +248,7 @@ static const struct loss {
 #endif
     { "unmap a sealed memfd", get_sealed, lose_by_reuse },
     { "truncate a memfd", get_memfd, lose_by_truncation },
+    { "truncate a request's last page", get_memfd, lose_last_page },
     { "truncate a private file", get_private_file, lose_by_truncation },
     { "truncate a file", get_disk_file, lose_by_truncation },
     { "unmap a file", get_disk_file, lose_by_reuse },
@@ -260,6 +272,7 @@ try_loss(const struct loss *loss, enum ibv_wr_opcode opcode)
     struct ibv_mr *mr = must_register(base, SIZE, ALL_RIGHTS);
 
     context_note = loss->name;
+    next_opcode = opcode;
     peer_connect(1);
     CHECK(peer_request(IBV_WR_RDMA_READ, mr, PAGE, LENGTH) == IBV_WC_SUCCESS);
     post_receive(mr, PAGE);

@@ -200,11 +200,13 @@ def test_ud():
         qb[0], Place.port2), out), out
     assert re.search(r"qp 0x%x \(\?\)  no-target since \d+ s: the peer has no "
                      "such UD QP" % rc[0], out), out
-    for i in range(5000):       # More than are remembered.
-        resolve(a, qa[0], gb, 0x100000 + i)
-        assert resolved(a, qa[0], gb, 0x100000 + i) == (0, 0)
+    for first in range(0x100000, 0x121000, 64):     # More than are remembered.
+        for qpn in range(first, first + 64):
+            resolve(a, qa[0], gb, qpn)
+        for qpn in range(first, first + 64):
+            assert resolved(a, qa[0], gb, qpn) == (0, 0)
     n = appctl("pvrdma/show", "--format=json").count("no-target")
-    assert n == 4096, n
+    assert n == 131072, n
     a.send(packet(DISCONNECT, struct.pack("=II", qa[0], 0)))
     b.close()
     assert struct.unpack_from("=I", a.notice(REVOKE)[3])[0] == ca[0]
