@@ -664,6 +664,15 @@ tests_verbs_errno_SOURCES = \
 	tests/programs/errno/verbs.c \
 	$(tour_ends)
 tests_verbs_errno_LDADD = -lrdmacm -libverbs
+noinst_PROGRAMS += tests/bench/growth-scenes
+tests_bench_growth_scenes_SOURCES = \
+	tests/bench/growth/growth.h \
+	tests/bench/growth/connections.c \
+	tests/bench/growth/main.c \
+	tests/bench/growth/memory.c \
+	tests/bench/growth/queues.c \
+	$(tour_ends)
+tests_bench_growth_scenes_LDADD = -lrdmacm -libverbs
 tests_verbs_tools_SOURCES = tests/programs/verbs-tools.c $(tour_ends)
 tests_verbs_tools_LDADD = -libverbs -lpthread
 

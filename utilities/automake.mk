@@ -351,6 +351,7 @@ dist_bench_DATA = \
 	utilities/bench/chart.py \
 	utilities/bench/direct.py \
 	utilities/bench/goals.py \
+	utilities/bench/growth.py \
 	utilities/bench/middleware.py \
 	utilities/bench/tcp.py
 versusdir = $(benchdir)/versus

@@ -11,7 +11,7 @@
  *   -p  those threads poll the doorbells
  *   -g  those devices are in a direct group
  *   -1  both QPs belong to one guest
- *   -i  with count: each guest also has N idle QPs and CQs
+ *   -i  with count and objects: a guest also has N idle QPs and CQs
  *       with pause: N + 1 more connected QPs, N with ten regions each
  *   -c  the pages of the buffers are contiguous
  *
@@ -24,6 +24,8 @@
  *   pause   SENDs in turn until standard input ends; for each empty line,
  *           prints the milliseconds of the longest one since the last; other
  *           lines are for the first guest, as in support/vm-monitor.h
+ *   objects N times, a QP with its CQ and a region are created and
+ *           destroyed; prints a line as growth-scenes does
  *   count   for tests/bench/instructions, with -p: N SENDs in a ping-pong and
  *           N in a stream, with this thread in place of the devices' threads
  *
@@ -386,6 +388,31 @@ add_idle_qps(struct guest *guest)
 }
 
 static void
+run_objects(uint64_t n)
+{
+    struct guest *guest = &guests[0];
+    struct drv_cq cq;
+    struct drv_qp qp;
+    struct drv_mr mr;
+    const struct drv_qp_init init = { DRV_QP_RC, &cq, &cq, NULL, 1, 1, 1,
+                                      false };
+
+    add_idle_qps(guest);
+
+    uint64_t start_ns = clock_now_ns();
+    for (uint64_t i = 0; i < n; i++) {
+        check(vm_driver_create_cq(&guest->context, 1, &cq), "CQ");
+        check(vm_driver_create_qp(&guest->pd, &init, &qp), "QP");
+        check(vm_driver_create_mr(&guest->pd, ends[0].data, 1, 0, &mr), "MR");
+        check(vm_driver_destroy_mr(&mr), "destroying the region");
+        check(vm_driver_destroy_qp(&qp), "destroying the QP");
+        check(vm_driver_destroy_cq(&cq), "destroying the CQ");
+    }
+    printf("%g %"PRIu64" create, destroy QP, CQ and region\n",
+           (double) (clock_now_ns() - start_ns) / 1e3 / (double) n, n);
+}
+
+static void
 run_count(uint64_t n)
 {
     post_send(&ends[0]);
@@ -522,6 +549,9 @@ run(const char *test, uint64_t n, uint32_t size)
         run_pause();
     } else if (!strcmp(test, "count")) {
         run_count(n);
+    } else if (!strcmp(test, "objects")) {
+        run_objects(n);
+        return;
     } else {
         check(strcmp(test, "empty") != 0 ? EINVAL : 0, test);
         for (uint64_t i = 0; i < n; i++) {

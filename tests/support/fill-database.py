@@ -83,12 +83,15 @@ def host_rows(number, options, now):
         port_name = '%sp%d' % (name, port)
         yield 'Port', {'switch': switch, 'name': port_name,
                        'namespace': random.getrandbits(63),
-                       'created_by': name}
+                       **({'requested_host': name} if options.defined
+                          else {'created_by': name})}
         yield 'Port_Binding', {'switch': switch, 'port': port_name,
                                'host': name, 'vlan': 0, 'up': True,
                                'ids': 'namespace', 'hw_version': 18,
                                'generation': 1, 'claimed_at': now,
-                               'mac': '02:00:00:00:00:01'}
+                               'mac': '02:00:00:00:00:01',
+                               'options': ['map', [['defined', 'true']]
+                                           if options.defined else []]}
         yield 'Port_Gid', {'switch': switch, 'vlan': 0, 'host': name,
                            'gid': gid(number, port), 'port': port_name,
                            'type': 'rocev2', 'claimed_at': now}
@@ -97,7 +100,9 @@ def host_rows(number, options, now):
 def all_rows(options):
     now = int(time.time() * 1000)
     for number in range(options.switches):
-        yield 'Switch', {'name': 'sw%d' % number}
+        hosts = range(number, options.hosts, options.switches)
+        yield 'Switch', {'name': 'sw%d' % number, 'hosts': [
+            'set', ['g%d' % host for host in hosts if options.defined]]}
     for number in range(options.hosts):
         yield from host_rows(number, options, now)
 
@@ -107,6 +112,8 @@ def main():
     parser.add_argument('--hosts', type=int, default=1000)
     parser.add_argument('--ports', type=int, default=50, help='of each host')
     parser.add_argument('--switches', type=int, default=1)
+    parser.add_argument('--defined', action='store_true',
+                        help='as by an operator, not by hand')
     parser.add_argument('socket')
     options = parser.parse_args()
     server = Server(options.socket)
