@@ -329,8 +329,8 @@ libpvrdma_agent_a_SOURCES = \
 	vswitchd-plugin/agent/port/denials.h \
 	vswitchd-plugin/agent/port/down-list.c \
 	vswitchd-plugin/agent/port/down-list.h \
-	vswitchd-plugin/agent/port/gid-claims.c \
-	vswitchd-plugin/agent/port/gid-claims.h \
+	vswitchd-plugin/agent/port/gid-sharers.c \
+	vswitchd-plugin/agent/port/gid-sharers.h \
 	vswitchd-plugin/agent/port/lease.c \
 	vswitchd-plugin/agent/port/lease.h \
 	vswitchd-plugin/agent/port/mobility.c \

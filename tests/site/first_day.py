@@ -80,7 +80,7 @@ def type_commands(site):
     vm = Attached('db1', 'h2', re.search(r'ip=([\d.]+)', block)[1])
     wait_for('the routes', lambda: vm.ask_routes() == nvme_array.PATHS)
     assert connect.split()[-1] in nvme_array.PATHS
-    for address in nvme_array.PATHS:    # As the array's discovery log has them.
+    for address in nvme_array.PATHS:    # Those of its discovery log.
         vm.ask('add to=' + address)
     vm.ask('io n=8 size=131072')
     assert vm.disk() == vm.disk_file.read_bytes()

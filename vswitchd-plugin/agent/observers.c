@@ -22,7 +22,7 @@
 #include "agent/gateway/gateway-rows.h"
 #include "agent/peer/relay.h"
 #include "agent/port/counters-page.h"
-#include "agent/port/gid-claims.h"
+#include "agent/port/gid-sharers.h"
 #include "agent/port/registry.h"
 #include "agent/port/session.h"
 #include "agent/report/live-paths.h"
@@ -196,7 +196,8 @@ observers_init(void)
     static struct cluster_source cluster = {
         .find_port = registry_lookup,
         .select_ports = registry_select,
-        .add_gid_sharers = gid_claims_add_sharers,
+        .add_switches = port_add_switches,
+        .add_gid_sharers = gid_sharers_add,
         .run = rows_run,
         .wait = rows_wait,
         .sync = rows_sync,

@@ -71,6 +71,7 @@ libpvrdma_frontend_la_SOURCES = \
 	lib/frontend/rdmacm/ucma-peer.c \
 	lib/frontend/rdmacm/ucma-port.c \
 	lib/frontend/rdmacm/ucma-side.c \
+	lib/frontend/rdmacm/ucma-sockaddr.c \
 	lib/frontend/rdmacm/ucma.h \
 	lib/frontend/testing/board.c \
 	lib/frontend/testing/board.h \

@@ -235,13 +235,17 @@ void ucma_unbind(struct ucma_id *);
 int ucma_resolve(struct ucma_id *, const union ucma_addr *src,
                  const union ucma_addr *dst);
 int ucma_resolve_route(struct ucma_id *);
+bool ucma_addr_is_of_port(const union ucma_addr *);
+
+/* ucma-sockaddr.c */
+bool ucma_gid_is_ipv4(const uint8_t gid[16]);
+bool ucma_addr_is_loopback(const union ucma_addr *);
 bool ucma_addr_is_any(const union ucma_addr *);
 void ucma_addr_from_gid(union ucma_addr *, const uint8_t gid[16],
                         in_port_t port);
 void ucma_addr_to_gid(const union ucma_addr *, uint8_t gid[16]);
 in_port_t ucma_addr_port(const union ucma_addr *);
 bool ucma_addr_is_wild(const union ucma_addr *);
-bool ucma_addr_is_of_port(const union ucma_addr *);
 uint32_t ucma_service(uint16_t port_space, in_port_t port);
 
 /* ucma-numbers.c */

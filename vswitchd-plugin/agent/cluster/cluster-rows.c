@@ -78,7 +78,7 @@ cluster_rows_add_columns(struct ovsdb_idl *idl)
 void
 cluster_rows_add_own_switches(struct sset *names)
 {
-    port_add_switches(names);
+    cluster_source->add_switches(names);
     for (size_t i = 0; i < uplinks_count(); i++) {
         sset_add(names, uplinks_get(i)->bridge);
     }
@@ -239,7 +239,8 @@ sync_host(const struct rows *rows, const struct host_config *hc,
     for (size_t i = 0; i < ARRAY_SIZE(of_all); i++) {
         smap_add(&features, of_all[i], "true");
     }
-    host_nqns_add_features(rows->scope, &row->features, &features);
+    host_nqns_add_features(cluster_source, rows->scope, &row->features,
+                           &features);
     witness_add_features(&features);
     realise_add_features(&features);
     roce_uplinks_add_features(&features);

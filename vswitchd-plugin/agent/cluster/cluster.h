@@ -35,6 +35,7 @@ struct cluster_source {
     const struct hmap *ports;       /* This host's "struct port"s. */
     struct port *(*find_port)(const char *name);    /* NULL if none. */
     struct selection (*select_ports)(const struct scope *);
+    void (*add_switches)(struct sset *);            /* Of 'ports'. */
     void (*add_gid_sharers)(struct scope *);
 
     /* Rows that other layers own.  run() returns true if they need a write,

@@ -209,7 +209,8 @@ add_port(struct port *port, const struct smap *old, struct smap *features)
 /* 'old' has the features that the database has now.  Ports outside 'changed'
  * that had no NQN the last time have none. */
 void
-host_nqns_add_features(const struct scope *changed, const struct smap *old,
+host_nqns_add_features(const struct cluster_source *source,
+                       const struct scope *changed, const struct smap *old,
                        struct smap *features)
 {
     static struct scope with_nqns = SCOPE_INITIALIZER(&with_nqns, false);
@@ -223,7 +224,7 @@ host_nqns_add_features(const struct scope *changed, const struct smap *old,
     ds_destroy(&list);
     scope_add(&with_nqns, changed);
 
-    struct selection ports = cluster_source->select_ports(&with_nqns);
+    struct selection ports = source->select_ports(&with_nqns);
     scope_uninit(&with_nqns);
     SELECTION_FOR_EACH (port, ports) {
         if (add_port(port, old, features)) {

@@ -27,6 +27,7 @@
 
 #include <stdbool.h>
 
+struct cluster_source;
 struct hmap;
 struct ovsdb_idl;
 struct port;
@@ -35,7 +36,8 @@ struct smap;
 
 void host_nqns_read(const struct ovsdb_idl *, const struct scope *);
 void host_nqns_forget(const struct scope *);
-void host_nqns_add_features(const struct scope *, const struct smap *old,
+void host_nqns_add_features(const struct cluster_source *,
+                            const struct scope *, const struct smap *old,
                             struct smap *features);
 
 /* 'ports' are this host's. */

@@ -305,7 +305,7 @@ note_switches(void)
     struct json *names = json_array_create_empty();
 
     sset_clear(&switches);
-    port_add_switches(&switches);
+    cluster_source->add_switches(&switches);
 
     const char **sorted = sset_sort(&switches);
     for (size_t i = 0; i < sset_count(&switches); i++) {

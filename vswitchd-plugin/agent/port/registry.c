@@ -5,6 +5,7 @@
 
 #include "agent/port/registry.h"
 
+#include <arpa/inet.h>
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
@@ -17,7 +18,7 @@
 #include "agent/config/ovs-view.h"
 #include "agent/peer/peers.h"
 #include "agent/port/down-list.h"
-#include "agent/port/gid-claims.h"
+#include "agent/port/gid-sharers.h"
 #include "agent/port/port-memory.h"
 #include "agent/port/port-socket.h"
 #include "agent/port/session.h"
@@ -282,7 +283,7 @@ registry_destroy(bool remove_sockets)
     hmap_destroy(&ports);
     hmap_init(&ports);
     undecided.all = true;
-    gid_claims_update(&undecided, registry_select(&undecided));
+    gid_sharers_update(&undecided, registry_select(&undecided));
     path_view_uninit(&view);
     path_view_init(&view);
     free(own_name);
@@ -309,6 +310,85 @@ add_port(const char *name)
 
     hmap_insert(&ports, &port->node, hash_string(name, 0));
     return port;
+}
+
+/* Duplicate GIDs. */
+
+/* Who has a GID on a switch and VLAN: "bridge/vlan/gid" to port. */
+static char *
+claim_key(const struct port *port, size_t i)
+{
+    char gid[INET6_ADDRSTRLEN];
+
+    inet_ntop(AF_INET6, port->id.gids[i], gid, sizeof gid);
+    return xasprintf("%s/%u/%s", port->bridge, port->vlan, gid);
+}
+
+static void
+claim_gids(struct port *port, struct shash *claims)
+{
+    char *conflict = NULL;
+
+    for (size_t i = 0; i < port->id.n_gids && !conflict; i++) {
+        char *key = claim_key(port, i);
+        const struct port *owner = shash_find_data(claims, key);
+
+        if (owner) {
+            conflict = xasprintf("port %s on the same switch and VLAN has "
+                                 "gid %s: give one of them another address",
+                                 owner->name, strrchr(key, '/') + 1);
+        }
+        free(key);
+    }
+    for (size_t i = 0; i < port->id.n_gids && !conflict; i++) {
+        char *key = claim_key(port, i);
+
+        shash_add_once(claims, key, port);
+        free(key);
+    }
+    port_set_conflict(port, conflict);
+}
+
+/* Ports claim GIDs in this order: one that keeps the GIDs it had, then one
+ * that has 'changed' ones, then the others.  Among those a faulty one is
+ * behind, and then one that had to stand back before: so after a restart each
+ * has what it had.  Last are those that the cluster denies them.  (That
+ * another host has a GID is no reason: that follows from the claims here, and
+ * the ports would take turns.) */
+#define N_CLAIM_RANKS 10
+static int
+claim_rank(const struct port *port, const struct sset *changed)
+{
+    return port->has_gids ? sset_contains(changed, port->name)
+           : 2 + port_is_faulty(port) + 2 * port->refused + 4 * port->denied;
+}
+
+static void
+resolve_gids(const struct port **sorted, size_t n, const struct sset *changed)
+{
+    struct shash claims = SHASH_INITIALIZER(&claims);
+
+    for (int rank = 0; rank < N_CLAIM_RANKS; rank++) {
+        for (size_t i = 0; i < n; i++) {
+            struct port *port = CONST_CAST(struct port *, sorted[i]);
+
+            if (claim_rank(port, changed) != rank) {
+                continue;
+            }
+            if (port_wants_gids(port)) {
+                claim_gids(port, &claims);
+            } else {
+                port_set_conflict(port, NULL);
+            }
+        }
+    }
+    for (size_t i = 0; i < n; i++) {
+        if (port_wants_gids(sorted[i])) {
+            port_set_refused(CONST_CAST(struct port *, sorted[i]),
+                             sorted[i]->conflict);
+        }
+    }
+    shash_destroy(&claims);
 }
 
 /* Following the database. */
@@ -442,7 +522,7 @@ update_states(struct scope *scope, struct sset *changed)
 {
     size_t n;
 
-    gid_claims_update(scope, registry_select(scope));
+    gid_sharers_update(scope, registry_select(scope));
 
     const struct port **sorted = sort(registry_select(scope), &n);
     COVERAGE_ADD(registry_port_checked, n);
@@ -450,7 +530,7 @@ update_states(struct scope *scope, struct sset *changed)
     for (size_t i = 0; i < n; i++) {
         separation_update(CONST_CAST(struct port *, sorted[i]));
     }
-    gid_claims_resolve(sorted, n, changed);
+    resolve_gids(sorted, n, changed);
     clear_view(scope);
     for (size_t i = 0; i < n; i++) {
         struct port *port = CONST_CAST(struct port *, sorted[i]);

@@ -7,14 +7,17 @@
 /* The ports of this host.
  * =======================
  *
- * Follows the database: creates, changes and removes ports, derives their
- * states, and has bindings looked at again.
+ * Follows the database: creates, changes and removes ports, decides who of
+ * two ports keeps a GID, and has bindings looked at again.
  *
  * Place: fed by the main loop with ovs-view.h's configurations; asked
  * by connect, handlers and the commands.
  *
  * Life cycle: registry_init() once, registry_update() for each change of the
- * database, registry_destroy() at exit. */
+ * database, registry_destroy() at exit.
+ *
+ * Duplicate GIDs: a port that is up keeps what it has, and the later one is
+ * down; among ports that come at the same time the name decides. */
 
 #include <stdbool.h>
 #include <stdint.h>
