@@ -154,11 +154,11 @@ forget_any(struct ud *ud)
     while (!ud->buckets[i & ud->bucket_mask]) {
         i++;
     }
-    struct ud_dest *oldest = ud->buckets[i & ud->bucket_mask];
-    while (oldest->next) {
-        oldest = oldest->next;
+    struct ud_dest *first = ud->buckets[i & ud->bucket_mask], *dest = first;
+    for (uint32_t steps = ud->n_replaced % 6; steps; steps--) {
+        dest = dest->next ? dest->next : first;
     }
-    forget(ud, oldest);
+    forget(ud, dest);
 }
 
 /* Moves 'node' to the end of 'list', a list of work for the background thread.
