@@ -37,12 +37,12 @@ class Attached(Database):
 
     def ask_routes(self):
         """Returns the addresses that its DHCP has routes to."""
-        mac = re.search(r'mac (\S{17})', sh(
-            self.host, 'ovs-appctl -t ovs-pvrdmad pvrdma/show ' + self.name))
+        mac = ctl(f'--bare --columns=mac find Port_Binding port={self.name} '
+                  f'host={id_of(self.host)}')
         frame = bytearray(287)
         frame[12:18], frame[23] = bytes([8, 0, 0x45, 0, 1, 17]), 17
         frame[35:45] = bytes([68, 0, 67, 0, 253, 0, 0, 1, 1, 6])
-        frame[70:76] = bytes.fromhex(mac[1].replace(':', ''))
+        frame[70:76] = bytes.fromhex(mac.replace(':', ''))
         frame[278:285] = bytes([99, 130, 83, 99, 53, 1, 1])
         with socket.socket(socket.AF_UNIX) as nic:
             nic.settimeout(60)

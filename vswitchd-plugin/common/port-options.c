@@ -349,13 +349,13 @@ static const struct port_option port_option_table[] = {
     { .name = "max-pause", .parse = parse_max_pause },
     { .name = "max-rate", .parse = parse_max_rate },
     { .name = "dhcp", .parse = parse_dhcp },
-    { .name = "dhcp-routes", .parse = parse_dhcp_routes,
-      .feature = HOST_FEATURE_ROUTES },
     { .name = "fail-fast", .parse = parse_fail_fast },
     { .name = "host-nqn", .parse = parse_host_nqn,
       .feature = HOST_FEATURE_IDS },
     { .name = "router-mac", .parse = parse_router_mac,
       .feature = HOST_FEATURE_RULES },
+    { .name = "dhcp-routes", .parse = parse_dhcp_routes,
+      .feature = HOST_FEATURE_ROUTES },
 };
 
 static const struct port_option *

@@ -279,7 +279,7 @@ test_direct_checks_files(void)
         { 1, DIRECT_SLOT_USERS, 24, SEAL, sizeof(struct direct_users) - 1 },
         { 1, DIRECT_SLOT_TABLE, 25, SEAL, sizeof(struct direct_table) - 1 },
     };
-    static struct channel channel = { .id = 1 };
+    static struct channel channel;
     static struct direct_device direct;
 
     device.direct = &direct;
@@ -287,7 +287,7 @@ test_direct_checks_files(void)
     list_init(&direct.links);
     list_push_back(&direct.links, &the_link.node);
     list_init(&device.channels);
-    list_push_back(&device.channels, &channel.node);
+    channel_add(&device, &channel, 1);
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
         int fd = memfd_create("peer", MFD_ALLOW_SEALING);
 
