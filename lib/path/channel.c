@@ -287,8 +287,10 @@ channel_close(struct device *device, struct channel *channel)
     end_lanes(channel);
     direct_channel_closed(device, channel);
     channel_lanes_end_moves(device, channel);
-    qp_goal_end_channel(device, channel);
-    shadow_join_end_channel(device, channel);
+    if (channel->was_goal) {
+        qp_goal_end_channel(device, channel);
+        shadow_join_end_channel(device, channel);
+    }
     for (int i = 0; i < PORT_CHANNEL_MAX_LANES; i++) {
         struct lane *lane = channel->lanes[i];
         if (lane) {

@@ -20,6 +20,7 @@ void
 qp_goal_set(struct qp *qp, struct channel *channel, bool asks)
 {
     qp->goal = channel;
+    channel->was_goal = true;
     qp_goal(qp)->asks = asks;
     /* Where it is already, the agent waits to hear that: unless it is about
      * to leave. */

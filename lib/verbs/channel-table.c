@@ -25,6 +25,9 @@ void
 channel_add(struct device *device, struct channel *channel, uint32_t id)
 {
     channel->serial = device->next_serial++;
+    channel->by_serial.start = channel->serial;
+    channel->by_serial.end = channel->serial + 1;
+    range_tree_insert(&device->channel_serials, &channel->by_serial);
     list_push_back(&device->channels, &channel->node);
     index_channel(device, channel, id);
 }
@@ -33,6 +36,7 @@ void
 channel_remove(struct device *device, struct channel *channel)
 {
     list_remove(&channel->node);
+    range_tree_remove(&device->channel_serials, &channel->by_serial);
     range_tree_remove(&device->channel_ids, &channel->by_id);
 }
 
@@ -70,16 +74,23 @@ channel_find(const struct device *device, uint32_t id)
     return channel;
 }
 
+/* A range_visitor that stores the channel in 'aux'. */
+static bool
+keep_by_serial(struct range_node *node, void *aux)
+{
+    *(struct channel **) aux = LIST_ELEMENT(node, struct channel, by_serial);
+    return true;
+}
+
 /* Returns the channel with our serial number 'serial', or NULL. */
 struct channel *
 channel_find_serial(const struct device *device, uintptr_t serial)
 {
-    LIST_FOR_EACH (struct channel, channel, node, &device->channels) {
-        if (channel->serial == serial) {
-            return channel;
-        }
-    }
-    return NULL;
+    struct channel *channel = NULL;
+
+    range_tree_visit(&device->channel_serials, serial, serial + 1,
+                     keep_by_serial, (void *) &channel);
+    return channel;
 }
 
 /* Ends 'lane' if it is one that a QP had with itself, and that QP is gone: no

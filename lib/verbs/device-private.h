@@ -59,7 +59,8 @@ struct lease {
 /* What joins us to one other endpoint, or, 'loop', to ourselves. */
 struct channel {
     struct list node;           /* In device's 'channels'. */
-    struct range_node by_id;    /* In its 'channel_ids'. */
+    struct range_node by_id;    /* In its 'channel_ids'... */
+    struct range_node by_serial;        /* ...and 'channel_serials'. */
     uintptr_t serial;           /* Ours; for RESUME. */
     uint32_t id;                /* Agent's; 0: not known to it (yet). */
     bool loop;
@@ -71,6 +72,7 @@ struct channel {
     uint64_t want_every_ns;     /* How long to wait before asking again. */
     uint64_t spread_after_ns;   /* No QP is sent off before: spread.h. */
     bool has_threads;           /* A QP was sent to the lane of its thread. */
+    bool was_goal;              /* A QP was to move here: qp-goal.h. */
     uint32_t n_peer_gids;       /* 0: not told yet. */
     uint8_t peer_gids[PORT_MSG_MAX_GIDS][16];
     bool stream;                /* Its lanes are streams. */
@@ -152,7 +154,7 @@ struct device {
     struct list qp_list;
     uint32_t n_resuming;        /* Answers to RESUME outstanding. */
     struct list channels;
-    struct range_tree channel_ids;
+    struct range_tree channel_ids, channel_serials;
     uintptr_t next_serial;      /* Of leases and channels. */
     uint32_t n_freed;           /* QP numbers given back, free-running. */
     struct lane **lanes;        /* All there are, [0] is the limbo. */

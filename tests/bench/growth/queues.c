@@ -48,19 +48,6 @@ make_objects(void)
           && !ibv_destroy_ah(make_ah(b.gid)));
 }
 
-void
-beside_qps(size_t size)
-{
-    for (size_t i = 0; i < size; i++) {
-        connect_ends(IBV_QPT_RC);
-        send_once();
-        make_ah(b.gid);
-    }
-    measure("SEND", send_once, 1000, 1);
-    measure("create, destroy QP, CQ and AH", make_objects, 100, 1);
-    measure("connect, use, destroy a pair", use_pair, 10, 1);
-}
-
 /* Makes 'b' a new peer of 'a', on the same port. */
 static void
 add_peer(void)
@@ -79,6 +66,20 @@ visit(void)
     disconnect_ends();
     close_end(&b);
     b = last;
+}
+
+void
+beside_qps(size_t size)
+{
+    for (size_t i = 0; i < size; i++) {
+        connect_ends(IBV_QPT_RC);
+        send_once();
+        make_ah(b.gid);
+    }
+    measure("SEND", send_once, 1000, 1);
+    measure("create, destroy QP, CQ and AH", make_objects, 100, 1);
+    measure("connect, use, destroy a pair", use_pair, 10, 1);
+    measure("a peer comes, receives, goes", visit, 5, 1);
 }
 
 void

@@ -797,7 +797,9 @@ cm_proxy_correct_rtr(const struct cm_proxy *proxy, uint32_t qpn,
 {
     const struct conn *newest = NULL;
 
-    CM_TABLE_FOR_EACH (cm, &proxy->table) {
+    for (const struct list *node = proxy->table.conns.prev;
+         node != &proxy->table.conns && !newest; node = node->prev) {
+        const struct cm_conn *cm = LIST_ELEMENT(node, struct cm_conn, node);
         const struct conn *conn = conn_cast(cm);
         bool named = conn->guest_qpn == qpn
                      && conn->guest_psn == (rtr->rq_psn & MASK_24)
