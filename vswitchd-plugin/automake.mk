@@ -270,9 +270,9 @@ libpvrdma_agent_a_SOURCES = \
 	vswitchd-plugin/agent/gateway/handover-plan.c \
 	vswitchd-plugin/agent/gateway/handover-plan.h \
 	vswitchd-plugin/agent/gateway/handover.c \
+	vswitchd-plugin/agent/gateway/handover.h \
 	vswitchd-plugin/agent/gateway/vm-paths.c \
 	vswitchd-plugin/agent/gateway/vm-paths.h \
-	vswitchd-plugin/agent/gateway/handover.h \
 	vswitchd-plugin/agent/handlers.c \
 	vswitchd-plugin/agent/handlers.h \
 	vswitchd-plugin/agent/observers.c \
@@ -399,11 +399,11 @@ libpvrdma_agent_a_SOURCES = \
 	vswitchd-plugin/agent/report/trace.c \
 	vswitchd-plugin/agent/report/trace.h \
 	vswitchd-plugin/agent/report/translations.c \
+	vswitchd-plugin/agent/report/translations.h \
 	vswitchd-plugin/agent/report/usage.c \
+	vswitchd-plugin/agent/report/usage.h \
 	vswitchd-plugin/agent/report/vm-health.c \
 	vswitchd-plugin/agent/report/vm-health.h \
-	vswitchd-plugin/agent/report/usage.h \
-	vswitchd-plugin/agent/report/translations.h \
 	vswitchd-plugin/agent/rules/far-rules.c \
 	vswitchd-plugin/agent/rules/far-rules.h \
 	vswitchd-plugin/agent/rules/half.c \
@@ -472,12 +472,12 @@ libpvrdma_agent_a_SOURCES = \
 	vswitchd-plugin/agent/util/helper.h \
 	vswitchd-plugin/agent/util/history.c \
 	vswitchd-plugin/agent/util/history.h \
+	vswitchd-plugin/agent/util/memfd.c \
+	vswitchd-plugin/agent/util/memfd.h \
 	vswitchd-plugin/agent/util/port-map.c \
 	vswitchd-plugin/agent/util/port-map.h \
 	vswitchd-plugin/agent/util/scope.c \
 	vswitchd-plugin/agent/util/scope.h \
-	vswitchd-plugin/agent/util/memfd.c \
-	vswitchd-plugin/agent/util/memfd.h \
 	vswitchd-plugin/agent/util/parking.c \
 	vswitchd-plugin/agent/util/parking.h \
 	vswitchd-plugin/agent/util/programs.c \

@@ -37,7 +37,7 @@ struct ovs_name {
     struct named_rows rows;
     char *companion;            /* In force for a pvrdma port, or NULL. */
 
-    struct named_rows found;      /* By the update under way. */
+    struct named_rows found;    /* By the update under way. */
     bool is_uplink;
 };
 

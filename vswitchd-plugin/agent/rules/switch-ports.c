@@ -33,7 +33,7 @@ switch_ports_add_columns(struct ovsdb_idl *idl)
     };
 
     for (size_t i = 0; i < ARRAY_SIZE(columns); i++) {
-        ovsdb_idl_track_add_column(idl, columns[i]);
+        ovsdb_idl_add_column(idl, columns[i]);
         ovsdb_idl_omit_alert(idl, columns[i]);
     }
 }
