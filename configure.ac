@@ -13,8 +13,16 @@ AM_INIT_AUTOMAKE([foreign subdir-objects tar-pax -Wall -Wno-portability])
 AM_SILENT_RULES([yes])
 AM_MAINTAINER_MODE([enable])
 
+AS_IF([test -z "$CC$host_alias"], [CC=$("$srcdir/build-aux/find-compiler")
+  command -v "$CC" >/dev/null \
+    || AC_MSG_ERROR([the code is C23: install GCC 16 or clang-22, or give CC=])])
 AC_PROG_CC
 AC_USE_SYSTEM_EXTENSIONS
+AC_COMPILE_IFELSE([AC_LANG_SOURCE([[#if __GNUC__ < 16 && __clang_major__ < 22
+#error
+#endif
+int i;]])], [],
+  [AC_MSG_ERROR([$CC is too old: give GCC 16, clang 22 or a later one as CC=])])
 AC_PROG_LN_S
 AC_PROG_SED
 AM_PROG_AR

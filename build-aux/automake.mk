@@ -14,6 +14,7 @@ EXTRA_DIST += \
 	build-aux/check-style \
 	build-aux/count-tests \
 	build-aux/find-commit \
+	build-aux/find-compiler \
 	build-aux/layers-allowed \
 	build-aux/lint \
 	build-aux/lint-exempt \

@@ -6,7 +6,6 @@
 #
 # Source1 is the release of Open vSwitch that the host runs:
 #   rpmbuild -ba ovs-pvrdma.spec --define 'ovs_version 3.6.2'
-# Releases before 3.1.4 do not compile with gcc 14.
 
 %{!?ovs_version: %global ovs_version 3.1.4}
 
@@ -21,7 +20,7 @@ License:        Apache-2.0
 Source0:        %{name}-%{version}.tar.gz
 Source1:        https://www.openvswitch.org/releases/openvswitch-%{ovs_version}.tar.gz
 
-BuildRequires:  autoconf automake libtool make gcc pkgconfig
+BuildRequires:  autoconf automake libtool make gcc >= 16 pkgconfig
 BuildRequires:  libatomic libcap-ng-devel openssl-devel unbound-devel
 BuildRequires:  libseccomp-devel libxml2-devel python3 rdma-core-devel
 BuildRequires:  fuse3-devel libdeflate-devel userspace-rcu-devel

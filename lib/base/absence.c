@@ -3,7 +3,6 @@
  */
 #include "base/absence.h"
 
-#include <stdbool.h>
 #include <sys/resource.h>
 
 #include "base/clock.h"
@@ -12,7 +11,7 @@
 #define WATCH_NS CLOCK_NS_PER_S
 #define SAMPLE_EVERY_NS (200 * CLOCK_NS_PER_US)
 
-static __thread struct {
+static thread_local struct {
     uint64_t watch_until_ns;    /* The thread takes samples until then. */
 
     /* The last sample. */

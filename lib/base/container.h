@@ -9,7 +9,6 @@
  *
  * "pvrdma-ctl cdi" and the plugin for Kubernetes mount them there. */
 
-#include <stdbool.h>
 #include <string.h>
 
 #define CONTAINER_LIB_DIR "/run/pvrdma/lib"

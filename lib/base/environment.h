@@ -6,8 +6,6 @@
 
 /* Settings of the library in a program's environment. */
 
-#include <stdbool.h>
-
 bool environment_flag(const char *name, bool fallback);
 
 #endif /* lib/base/environment.h */

@@ -18,7 +18,7 @@
 struct fd_msg {
     struct msghdr hdr;
     struct iovec iov;
-    _Alignas(struct cmsghdr) char control[CMSG_SPACE(FD_MSG_MAX_FDS
+    alignas(struct cmsghdr) char control[CMSG_SPACE(FD_MSG_MAX_FDS
                                                      * sizeof(int))];
 };
 

@@ -17,7 +17,7 @@
 
 /* A thread's announcement.  Slots are reused and never freed. */
 struct slot {
-    _Alignas(CACHE_LINE_SIZE) const void *_Atomic handle;
+    alignas(CACHE_LINE_SIZE) const void *_Atomic handle;
     _Atomic bool taken;         /* A thread owns it. */
     struct slot *next;          /* Immutable once it is in 'slots'. */
 };
@@ -34,9 +34,9 @@ static pthread_once_t key_once = PTHREAD_ONCE_INIT;
 static pthread_key_t key;       /* Its destructor releases a thread's slot. */
 static bool has_key;
 
-static _Thread_local struct slot *own_slot
+static thread_local struct slot *own_slot
     __attribute__((tls_model("initial-exec")));
-_Thread_local struct hazard_thread hazard_thread
+thread_local struct hazard_thread hazard_thread
     __attribute__((tls_model("initial-exec")));
 
 static void

@@ -34,7 +34,6 @@
 
 #include <pthread.h>
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "base/list.h"
@@ -54,7 +53,7 @@ void hazard_retire(struct hazard_list *, void *memory, const void *handle);
 void hazard_announce(const void *handle);
 
 /* This thread's slot, or NULL, and a copy of its contents. */
-extern _Thread_local struct hazard_thread {
+extern thread_local struct hazard_thread {
     const void *announced;
     const void *_Atomic *slot;
 } hazard_thread __attribute__((tls_model("initial-exec")));

@@ -9,7 +9,6 @@
 #include <sched.h>
 #include <signal.h>
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/eventfd.h>
 #include <sys/resource.h>
@@ -161,7 +160,7 @@ probe_main(void *unused)
 static void
 run_helper(struct job *job)
 {
-    _Alignas(16) char stack[HELPER_STACK_SIZE];
+    alignas(16) char stack[HELPER_STACK_SIZE];
     const uint64_t all = UINT64_MAX;
     uint64_t old;
 

@@ -10,7 +10,6 @@
  * The scanf() and strtol() families are not used: with glibc 2.38 they bind to
  * symbols that older systems lack. */
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdio.h>
 #include <string.h>

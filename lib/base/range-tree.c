@@ -3,7 +3,6 @@
  */
 #include "base/range-tree.h"
 
-#include <stdbool.h>
 #include <stddef.h>
 
 /* NOLINTBEGIN(misc-no-recursion): the depth is logarithmic. */

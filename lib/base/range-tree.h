@@ -13,7 +13,6 @@
  *
  * Thread-safety: the caller serializes all calls on a tree. */
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct range_node {

@@ -5,7 +5,6 @@
 
 #include <errno.h>
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <stdlib.h>
 #include <string.h>
@@ -15,7 +14,7 @@
 #define N_BLOCKS 64
 
 static struct block {
-    _Alignas(max_align_t) char bytes[RESERVE_BLOCK_SIZE];
+    alignas(max_align_t) char bytes[RESERVE_BLOCK_SIZE];
     _Atomic bool is_taken;
 } blocks[N_BLOCKS];
 

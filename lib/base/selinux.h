@@ -11,8 +11,6 @@
  * libselinux is not used: the endpoint library needs only libc, and a
  * container has no selinuxfs. */
 
-#include <stdbool.h>
-
 /* Cause and remedy, after the name of a port's socket. */
 #define SELINUX_DENIAL                                                  \
     "SELinux denies this process the port; load the module ovs_pvrdma " \

@@ -4,7 +4,6 @@
 #include "base/thread-sched.h"
 
 #include <sched.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <string.h>
 #include <sys/resource.h>

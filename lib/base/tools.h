@@ -6,8 +6,6 @@
 
 /* The debugging tools that a program may run under. */
 
-#include <stdbool.h>
-
 /* Is this library itself built with ThreadSanitizer? */
 #if defined(__SANITIZE_THREAD__)
 #define TOOLS_HAS_TSAN 1

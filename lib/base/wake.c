@@ -8,7 +8,7 @@
 
 #include "base/syscalls.h"
 
-static __thread struct wake_list *deferred;
+static thread_local struct wake_list *deferred;
 
 /* An eventfd's write blocks only near 2^64. */
 void

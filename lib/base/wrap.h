@@ -10,7 +10,6 @@
  * that they pass 2^32 within its first messages.  Both ends of shared memory
  * must then be in that process. */
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* The distance for a count that grows by one. */

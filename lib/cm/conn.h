@@ -21,7 +21,6 @@
  *
  * Trust: as wire/cm-msg.h. */
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/list.h"

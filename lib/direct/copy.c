@@ -8,6 +8,7 @@
 #include "direct/direct-private.h"
 
 #include <errno.h>
+#include <stdckdint.h>
 
 #include "base/copy.h"
 #include "verbs/bus.h"
@@ -107,8 +108,7 @@ find(struct stay *stay, uint32_t key, uint64_t address, uint32_t length,
         = &stay->link->views[PEER_READ(peer->slot) % DIRECT_N_SLOTS];
     uint32_t serial = atomic_load_explicit(&file->serial,
                                            memory_order_acquire);
-    if (PV_UNLIKELY(__builtin_sub_overflow(PEER_READ(peer->size), offset,
-                                           &left)
+    if (PV_UNLIKELY(ckd_sub(&left, PEER_READ(peer->size), offset)
                     || !key || !serial
                     || serial != PEER_READ(peer->serial)
                     || file == &stay->link->views[DIRECT_SLOT_TABLE])) {
@@ -128,7 +128,7 @@ find(struct stay *stay, uint32_t key, uint64_t address, uint32_t length,
                                              + direct_pages_at(index));
         limit = (uint64_t) DIRECT_MAX_PAGES * DIRECT_PAGE_SIZE;
     }
-    if (__builtin_sub_overflow(limit, remote->offset, &stay->after)) {
+    if (ckd_sub(&stay->after, limit, remote->offset)) {
         return false;
     }
     stay->before = offset < remote->offset ? offset : remote->offset;
@@ -462,7 +462,7 @@ copy_post(struct qp *qp, uint32_t n_under_way, struct bypass *bypass,
     if ((!reads && wqe->opcode != WR_RDMA_WRITE)
         || length - 1 >= TRANSPORT_WHOLE
         || PV_UNLIKELY(wqe->rkey != target->key)
-        || PV_UNLIKELY(__builtin_add_overflow(offset, length, &end))
+        || PV_UNLIKELY(ckd_add(&end, offset, length))
         || PV_UNLIKELY(end > (reads ? target->readable : target->writable))
         || !find_local(qp, wqe, length, reads ? ACCESS_LOCAL_WRITE : 0,
                        &local)) {

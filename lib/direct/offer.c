@@ -22,7 +22,7 @@
 
 #define MAX_LISTED_SIZE ((uint64_t) DIRECT_MAX_PAGES * DIRECT_PAGE_SIZE)
 
-_Static_assert(DIRECT_PAGE_SIZE == MR_PAGE_SIZE, "page lists");
+static_assert(DIRECT_PAGE_SIZE == MR_PAGE_SIZE, "page lists");
 
 static uint32_t
 index_of(const struct mr *mr)

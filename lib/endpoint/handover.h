@@ -18,7 +18,6 @@
  *
  * Thread-safety: one thread. */
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "wire/port-msg-vm.h"

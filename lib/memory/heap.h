@@ -31,7 +31,6 @@
  *     heap_end(&call, result || !size ? result : block);
  */
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

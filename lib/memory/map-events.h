@@ -24,7 +24,6 @@
  * Thread-safety: the caller serializes all calls but map_events_wait(). */
 
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 /* Pages were unmapped, replaced or moved away; or, without 'is_unmapped',

@@ -31,7 +31,7 @@ struct query {
     uint64_t name;              /* In: a buffer's address. */
     uint64_t build_id;          /* In: 0. */
 };
-_Static_assert(sizeof(struct query) == 104, "the size is part of the command");
+static_assert(sizeof(struct query) == 104, "the size is part of the command");
 
 #define QUERY_COMMAND _IOWR('f', 17, struct query)
 

@@ -16,7 +16,6 @@
  * Thread-safety: any thread.  Other threads may change the mappings meanwhile.
  */
 
-#include <stdbool.h>
 #include <stdint.h>
 #include <string.h>
 

@@ -15,7 +15,6 @@
  *
  * Thread-safety: any thread. */
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -21,7 +21,6 @@
  *
  * Thread-safety: any thread.  There are no cancellation points. */
 
-#include <stdbool.h>
 #include <stddef.h>
 
 int populate(const void *address, size_t size, bool write);

@@ -50,7 +50,7 @@ static _Atomic uint64_t n_started;      /* Changes under the lock. */
 atomic_bool watch_has_no_events;        /* Changes under 'setup'. */
 
 /* This thread has the lock, or waits for it. */
-static _Thread_local volatile bool is_locking
+static thread_local volatile bool is_locking
     __attribute__((tls_model("initial-exec")));
 
 static void

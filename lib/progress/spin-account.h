@@ -23,7 +23,6 @@
  * Place: waiter.h has one for a thread that may block, and a VM's poller one
  * for each thing that it waits for (pace.h).  Pure. */
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct spin_terms {

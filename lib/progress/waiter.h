@@ -28,7 +28,6 @@
  *
  * Thread-safety: a waiter belongs to one thread. */
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/clock.h"

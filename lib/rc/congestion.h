@@ -15,7 +15,6 @@
  *
  * Life cycle: all zeros is no limit. */
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* Packets by which one CNP cuts.  A peer sends at most one in 50 us, so it

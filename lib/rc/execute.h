@@ -46,7 +46,7 @@ void responder_rd(struct qp *, const struct transport_rx *,
 #define ACK_EVERY_UNASKED 128
 #define ACK_EVERY_LARGE 4
 #define ACK_LARGE 4096
-_Static_assert(ACK_LARGE <= TRANSPORT_WHOLE, "a whole message is all there");
+static_assert(ACK_LARGE <= TRANSPORT_WHOLE, "a whole message is all there");
 
 /* The same of large ones over a stream, if none asks: 4 MiB.  Each wakes a
  * sender who sleeps. */

@@ -18,7 +18,6 @@
  *
  * Thread-safety: the caller holds the QP's lane. */
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct qp;

@@ -22,7 +22,6 @@
  * arrival_defer(), and read under the lock of any lane. */
 
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 struct lane;

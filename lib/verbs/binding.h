@@ -22,7 +22,6 @@
  * Thread-safety: see the members. */
 
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 struct binding {

@@ -25,7 +25,6 @@
  * Trust: addresses and lengths are the guest's. */
 
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -16,8 +16,6 @@
  * Thread-safety: a set is one thread's, and a lane's 'corked' is guarded by
  * its lock.  Lanes live as long as their device. */
 
-#include <stdbool.h>
-
 #define LANE_SET_MAX 64
 
 struct lane;

@@ -33,8 +33,8 @@
 /* The most pieces that cursor_gather() returns.  CHAN_MAX_SEGMENT bytes always
  * fit: each SGE adds at most two partial pages to the whole ones. */
 #define CURSOR_MAX_IOV 80
-_Static_assert(CHAN_MAX_SEGMENT / MR_PAGE_SIZE + 2 * WR_MAX_SGE
-               <= CURSOR_MAX_IOV, "a segment over scattered pages must fit");
+static_assert(CHAN_MAX_SEGMENT / MR_PAGE_SIZE + 2 * WR_MAX_SGE
+              <= CURSOR_MAX_IOV, "a segment over scattered pages must fit");
 
 /* The most pieces of a longer segment.  The tcp transport reserves buffer
  * space for each piece, and would never have room for more. */

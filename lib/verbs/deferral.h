@@ -29,7 +29,6 @@
  * Thread-safety: no lock.  Threads may lose each other's reports. */
 
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/clock.h"

@@ -14,7 +14,6 @@
  * shutting. */
 
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/spinlock.h"

@@ -17,7 +17,6 @@
  * may leave any of them NULL.  endpoint/ hands the agent's messages to the
  * engines' handlers through struct attach_ops. */
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

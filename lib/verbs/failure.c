@@ -8,7 +8,7 @@
 #include "verbs/device-private.h"
 #include "verbs/qp.h"
 
-_Static_assert(WC_GENERAL_ERR == FAILURES_N_STATUSES - 1, "the last status");
+static_assert(WC_GENERAL_ERR == FAILURES_N_STATUSES - 1, "the last status");
 
 /* 'qp' is about to enter an error state that its program has not asked for. */
 void

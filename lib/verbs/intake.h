@@ -17,7 +17,6 @@
  * Thread-safety: any thread. */
 
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 struct transport_rx;

@@ -38,7 +38,6 @@
  * Source: IBTA 10.6.3 (registration), 10.6.5 (invalidation). */
 
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -18,7 +18,6 @@
  * Thread-safety: a 'pacer_limit' of a device is guarded by its mutex, and a
  * 'pacer' by its lane. */
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "transport/transport-provider.h"

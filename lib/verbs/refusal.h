@@ -13,8 +13,6 @@
  *
  * Thread-safety: any thread, with any lock held. */
 
-#include <stdbool.h>
-
 #include "wire/counters.h"
 
 struct device;

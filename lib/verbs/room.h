@@ -17,12 +17,12 @@
 
 /* Defines NAME(), which returns the TYPE in MEMBER of an OWNER. */
 #define ROOM_ACCESSOR(NAME, TYPE, OWNER, MEMBER)                        \
-    static inline __typeof__(TYPE) *                                    \
-    NAME(const __typeof__(OWNER) *owner)                                \
+    static inline typeof(TYPE) *                                        \
+    NAME(const typeof(OWNER) *owner)                                    \
     {                                                                   \
-        _Static_assert(sizeof(TYPE) <= sizeof owner->MEMBER             \
-                       && _Alignof(TYPE) <= _Alignof(uint64_t),         \
-                       "make " #MEMBER " larger");                      \
+        static_assert(sizeof(TYPE) <= sizeof owner->MEMBER              \
+                      && alignof(TYPE) <= alignof(uint64_t),            \
+                      "make " #MEMBER " larger");                       \
         return (void *) &owner->MEMBER;                                 \
     }
 

@@ -25,8 +25,6 @@
  * Place: lane_change_server() and lane_hand_over() apply the changes.  This
  * module has no I/O and no clock. */
 
-#include <stdbool.h>
-
 enum server {
     /* The progress thread serves the lane, and may sleep without a limit. */
     SERVER_THREAD,

@@ -21,7 +21,6 @@
  * functions need no lock, and are no cancellation points. */
 
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 struct lane;

@@ -16,8 +16,6 @@
  *
  * Thread-safety: 'strict_checks' is set before the first device is opened. */
 
-#include <stdbool.h>
-
 enum strict_check {
     STRICT_SLOTS,
     STRICT_BUFFERS,

@@ -39,7 +39,6 @@
  * does not change after its completion.  chan_frame_check() covers the frame
  * and all its records. */
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "wire/chan-msg.h"
@@ -83,7 +82,7 @@ struct chan_frame {
     uint32_t payload_size;      /* Bytes, also those of an offer. */
     uint32_t value;             /* Depends on 'kind'. */
 };
-_Static_assert(sizeof(struct chan_frame) == 16, "wire format");
+static_assert(sizeof(struct chan_frame) == 16, "wire format");
 
 /* A record of a frame.  Offsets count from the frame's first byte. */
 struct chan_record {

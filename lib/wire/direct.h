@@ -62,7 +62,7 @@ struct port_msg_direct {
                                  * copies are allowed, else 0. */
     uint32_t reserved;
 };
-_Static_assert(sizeof(struct port_msg_direct) == 32, "wire format");
+static_assert(sizeof(struct port_msg_direct) == 32, "wire format");
 
 /* A QP that takes direct copies has the gate 'qpn' % DIRECT_N_GATES. */
 #define DIRECT_N_GATES 4096
@@ -99,7 +99,7 @@ struct direct_region {
     uint32_t is_fast;           /* 1: a fast region of a guest's kernel. */
     uint32_t reserved[2];
 };
-_Static_assert(sizeof(struct direct_region) == 64, "a cache line");
+static_assert(sizeof(struct direct_region) == 64, "a cache line");
 
 /*     0       gates
  *     64 KiB  regions
@@ -108,7 +108,7 @@ struct direct_table {
     struct direct_gate gates[DIRECT_N_GATES];
     struct direct_region regions[DIRECT_N_REGIONS];
 };
-_Static_assert(offsetof(struct direct_table, regions) == 65536, "layout");
+static_assert(offsetof(struct direct_table, regions) == 65536, "layout");
 
 #define DIRECT_PAGE_SIZE 4096
 #define DIRECT_MAX_PAGES 262144
@@ -139,6 +139,6 @@ struct direct_users {
     /* By slot: the serial number of the file that the initiator maps. */
     _Atomic uint32_t mapped[DIRECT_N_SLOTS] __attribute__((aligned(128)));
 };
-_Static_assert(sizeof(struct direct_users) == 1664, "layout");
+static_assert(sizeof(struct direct_users) == 1664, "layout");
 
 #endif /* lib/wire/direct.h */

@@ -3,7 +3,6 @@
  */
 #include "wire/doorbells.h"
 
-#include <stdbool.h>
 #include <string.h>
 #include <strings.h>
 

@@ -58,11 +58,11 @@ struct failures {
     _Atomic uint32_t n_read;    /* By the agent. */
     struct failure_entry entries[FAILURES_N_ENTRIES];   /* A ring. */
 };
-_Static_assert(sizeof(struct failures) == 544, "wire format");
-_Static_assert(COUNTERS_MEMORY_OFS + sizeof(struct counters_memory)
-               <= FAILURES_OFS
-               && FAILURES_OFS + sizeof(struct failures) <= COUNTERS_HEAD_SIZE,
-               "place in the page");
+static_assert(sizeof(struct failures) == 544, "wire format");
+static_assert(COUNTERS_MEMORY_OFS + sizeof(struct counters_memory)
+              <= FAILURES_OFS
+              && FAILURES_OFS + sizeof(struct failures) <= COUNTERS_HEAD_SIZE,
+              "place in the page");
 
 static inline struct failures *
 failures_of_page(struct counters_head *head)

@@ -22,7 +22,6 @@
  * Trust: a guest or an array may have taken the gateway over.  The agent shows
  * a status to operators, and charges it to the gateway's own VM. */
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <string.h>
@@ -164,13 +163,13 @@ struct gateway_status {
     struct gateway_link links[GATEWAY_MAX_LINKS];
 };
 
-_Static_assert(sizeof(struct gateway_route) == 36, "wire format");
-_Static_assert(sizeof(struct gateway_link) == 88, "wire format");
-_Static_assert(offsetof(struct gateway_link, n_bytes) == 64, "version 2");
-_Static_assert(offsetof(struct gateway_config, room) == 32, "version 2");
-_Static_assert(offsetof(struct gateway_config, routes) == 520, "wire format");
-_Static_assert(offsetof(struct gateway_status, nqn) == 280, "version 2");
-_Static_assert(offsetof(struct gateway_status, links) == 5352, "wire format");
+static_assert(sizeof(struct gateway_route) == 36, "wire format");
+static_assert(sizeof(struct gateway_link) == 88, "wire format");
+static_assert(offsetof(struct gateway_link, n_bytes) == 64, "version 2");
+static_assert(offsetof(struct gateway_config, room) == 32, "version 2");
+static_assert(offsetof(struct gateway_config, routes) == 520, "wire format");
+static_assert(offsetof(struct gateway_status, nqn) == 280, "version 2");
+static_assert(offsetof(struct gateway_status, links) == 5352, "wire format");
 
 static inline bool
 gateway_msg_is_known(uint32_t version)

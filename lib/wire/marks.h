@@ -85,6 +85,6 @@ struct port_msg_marks {
     struct port_mark marks[PORT_MSG_MAX_MARKS];
 };
 
-_Static_assert(sizeof(struct port_msg_marks) == 1560, "wire format");
+static_assert(sizeof(struct port_msg_marks) == 1560, "wire format");
 
 #endif /* lib/wire/marks.h */

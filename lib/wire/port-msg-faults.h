@@ -31,6 +31,6 @@ struct port_msg_host_lost {
     uint32_t channel;
     uint32_t patience_ms;       /* 0: the host answers again. */
 };
-_Static_assert(sizeof(struct port_msg_host_lost) == 24, "wire format");
+static_assert(sizeof(struct port_msg_host_lost) == 24, "wire format");
 
 #endif /* lib/wire/port-msg-faults.h */

@@ -71,7 +71,7 @@ struct port_msg_roce_denied {
 /* ROCE_TAP is a bare header.  fds: [0] the tap of an earlier agent, which the
  * new one keeps for the device's successor. */
 
-_Static_assert(sizeof(struct port_msg_roce_link) == 2016, "wire format");
-_Static_assert(sizeof(struct port_msg_roce_denied) == 32, "wire format");
+static_assert(sizeof(struct port_msg_roce_link) == 2016, "wire format");
+static_assert(sizeof(struct port_msg_roce_denied) == 32, "wire format");
 
 #endif /* lib/wire/port-msg-roce.h */

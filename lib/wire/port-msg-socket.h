@@ -50,6 +50,6 @@ struct port_msg_socket {
     uint32_t n_addresses;
     struct in6_addr addresses[PORT_SOCKET_MAX_ADDRESSES];   /* IPv4: mapped. */
 };
-_Static_assert(sizeof(struct port_msg_socket) == 164, "wire format");
+static_assert(sizeof(struct port_msg_socket) == 164, "wire format");
 
 #endif /* lib/wire/port-msg-socket.h */

@@ -86,6 +86,6 @@ struct port_msg_transport {
     /* CARRIES has the peer's 'qpn' here, and the sender's end in 'end'. */
     uint32_t peer_qpn;
 };
-_Static_assert(sizeof(struct port_msg_transport) == 160, "wire format");
+static_assert(sizeof(struct port_msg_transport) == 160, "wire format");
 
 #endif /* lib/wire/port-msg-transport.h */

@@ -185,13 +185,13 @@ struct port_msg_vm_detail {
                                          * causes a refusal; or is empty. */
 };
 
-_Static_assert(sizeof(struct port_msg_vm_detail) == 528, "wire format");
-_Static_assert(sizeof(struct port_msg_vm_dhcp) == 24, "wire format");
-_Static_assert(sizeof(struct port_msg_vm_routes) == 128, "wire format");
-_Static_assert(sizeof(struct port_msg_vm_leave) == 32, "wire format");
-_Static_assert(sizeof(struct port_msg_vm_port) == 32, "wire format");
-_Static_assert(sizeof(struct port_msg_vm_settings) == 24, "wire format");
-_Static_assert(sizeof(struct port_msg_vm_state) == 280, "wire format");
-_Static_assert(sizeof(struct port_msg_neighbour) == 40, "wire format");
+static_assert(sizeof(struct port_msg_vm_detail) == 528, "wire format");
+static_assert(sizeof(struct port_msg_vm_dhcp) == 24, "wire format");
+static_assert(sizeof(struct port_msg_vm_routes) == 128, "wire format");
+static_assert(sizeof(struct port_msg_vm_leave) == 32, "wire format");
+static_assert(sizeof(struct port_msg_vm_port) == 32, "wire format");
+static_assert(sizeof(struct port_msg_vm_settings) == 24, "wire format");
+static_assert(sizeof(struct port_msg_vm_state) == 280, "wire format");
+static_assert(sizeof(struct port_msg_neighbour) == 40, "wire format");
 
 #endif /* lib/wire/port-msg-vm.h */

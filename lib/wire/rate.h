@@ -39,7 +39,7 @@ struct rate_bucket {
     _Atomic uint64_t waited_until_ns;   /* ...as counted up to this time. */
 };
 
-_Static_assert(sizeof(struct port_msg_rate) == 32, "wire format");
-_Static_assert(sizeof(struct rate_bucket) == 24, "wire format");
+static_assert(sizeof(struct port_msg_rate) == 32, "wire format");
+static_assert(sizeof(struct rate_bucket) == 24, "wire format");
 
 #endif /* lib/wire/rate.h */

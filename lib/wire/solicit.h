@@ -20,7 +20,6 @@
  *
  * Trust: a frame may hold any bytes, but must not change during a call. */
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -27,7 +27,7 @@
 #define MEMLOCK_REMEDY \
     "; raise the agent's limit of locked memory (LimitMEMLOCK=)"
 
-_Static_assert(POOL_SEGMENT_SIZE == GATEWAY_POOL_BYTES, "the agent's count");
+static_assert(POOL_SEGMENT_SIZE == GATEWAY_POOL_BYTES, "the agent's count");
 
 struct connection {
     struct link link;           /* In use if it has the guest's id. */

@@ -20,7 +20,6 @@
 #include <pthread.h>
 #include <rdma/rdma_cma.h>
 #include <stdatomic.h>
-#include <stdbool.h>
 
 #include "gateway/portal.h"
 #include "gateway/queue.h"

@@ -37,7 +37,7 @@ enum { WAY_TO_ARRAY = 1, WAY_TO_GUEST = 2, WAY_MASK = 3 };
 enum { FUSE_FIRST = 1, FUSE_SECOND = 2, FUSE_MASK = 3 };
 enum { CNS_CONTROLLER = 1, IOCCSZ_UNIT = 16, MAX_MDTS = 7 };
 
-_Static_assert(4096U << MAX_MDTS == NVME_MAX_TRANSFER, "in pages of 4 KiB");
+static_assert(4096U << MAX_MDTS == NVME_MAX_TRANSFER, "in pages of 4 KiB");
 
 static uint64_t
 get_le(const uint8_t *p, size_t size)

@@ -13,7 +13,6 @@
  *
  * Trust: every byte is the guest's or the array's. */
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -51,6 +51,7 @@ DRIVER_TOOLS = {'binutils': 'ld', 'gcc': 'gcc', 'make': 'make'}
 KERNEL_OPTIONS = ('console=ttyS0 quiet nokaslr norandmaps mitigations=off '
                   'tsc=reliable no_timer_check init_on_alloc=0 '
                   'cryptomgr.notests')
+LOADER_CACHE = Path('/etc/ld.so.cache')
 KVM_PROBE_S = 10
 ZSTD_MAGIC = b'\x28\xb5\x2f\xfd'
 
@@ -315,7 +316,8 @@ def make_initramfs(kernel: Path, files: dict[Path, str], root: Path,
 def assemble(kernel: Path, init: Path, others: dict[Path, str]) -> Image:
     """Returns an image of the entry 'kernel' whose process 1 is 'init'.  It
     has busybox, and 'others' as make_initramfs() takes them."""
-    files = {**others, init: '/init',
+    # Libraries keep their paths, which only this machine's ld.so.cache knows.
+    files = {**others, init: '/init', LOADER_CACHE: str(LOADER_CACHE),
              Path(find_tool('busybox', 'busybox-static')): '/bin/busybox'}
 
     def make(target: Path, scratch: Path) -> None:

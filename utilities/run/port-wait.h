@@ -14,8 +14,6 @@
  *
  * Trust: the file is the agent's; it is read as null-terminated strings. */
 
-#include <stdbool.h>
-
 int port_wait_connect(const char *dir);
 bool port_wait_agent_runs(const char *base);
 void port_wait(const char *base, const char *dir, double *budgetp);

@@ -68,7 +68,7 @@ list_ports(int *np)
 }
 
 /* Exits with 'problem' and the ports that exist, or a remedy if none does. */
-static void __attribute__((noreturn))
+[[noreturn]] static void
 fatal_with_ports(const char *problem)
 {
     int n;

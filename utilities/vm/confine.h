@@ -22,8 +22,6 @@
  * Thread-safety: the process should have one thread, since others get only the
  * seccomp filter.  Later ones inherit all limits. */
 
-#include <stdbool.h>
-
 bool confine_can_allow_hca(void);
 bool confine_can_hold_streams(void);
 void confine_keep_hca_directory(void);

@@ -17,7 +17,6 @@
  * Trust: the tree is any well-formed XML. */
 
 #include <libxml/tree.h>
-#include <stdbool.h>
 
 #include "vm/print.h"
 

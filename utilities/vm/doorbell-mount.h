@@ -11,8 +11,6 @@
  * Making it takes CAP_SYS_ADMIN.  The unit's device lacks that, and gets the
  * mount from a privileged step, through systemd's store of descriptors. */
 
-#include <stdbool.h>
-
 struct doorbell_mount {
     int fuse_fd;                /* /dev/fuse, for the server. */
     int root_fd;                /* The mount's directory. */

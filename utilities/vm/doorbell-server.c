@@ -123,7 +123,7 @@ answer_last(struct fuse_session *session, struct doorbell_requests *requests)
 }
 
 /* Serves the mount until it ends, in a new process. */
-_Noreturn void
+[[noreturn]] void
 doorbell_server_run(struct doorbell_requests *requests)
 {
     static const struct fuse_lowlevel_ops ops = {

@@ -19,7 +19,6 @@
  *
  * Trust: the server keeps and reads nothing that is written to the file. */
 
-#include <stdalign.h>
 #include <stdint.h>
 
 #define DOORBELL_FILE_NAME "pvrdma-doorbells"   /* Also in AppArmor's rule. */
@@ -39,6 +38,6 @@ struct doorbell_requests {
     alignas(8) char last[DOORBELL_MAX_WRITE + 4096];    /* With headers. */
 };
 
-_Noreturn void doorbell_server_run(struct doorbell_requests *);
+[[noreturn]] void doorbell_server_run(struct doorbell_requests *);
 
 #endif /* utilities/vm/doorbell-server.h */

@@ -113,7 +113,7 @@ run_server(struct doorbell_requests *requests, int max_looks)
     return report;
 }
 
-static _Noreturn void
+[[noreturn]] static void
 run_watchdog(void)
 {
     struct doorbell_requests *requests = mmap(

@@ -16,7 +16,6 @@
  * Thread-safety: capabilities belong to a thread, so the process must have
  * only one during identity_assume(). */
 
-#include <stdbool.h>
 #include <sys/types.h>
 
 struct identity {

@@ -16,8 +16,6 @@
  *
  * Thread-safety: the worker's main thread. */
 
-#include <stdbool.h>
-
 #include "vm/keeper-msg.h"
 
 void keeper_link_init(int sock);

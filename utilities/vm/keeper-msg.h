@@ -17,7 +17,6 @@
  * If the new worker exits instead, the old one gets SLOT, ..., SERVE.  The
  * keeper outlives upgrades, so its side of this can never change. */
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -63,20 +62,20 @@ struct keeper_msg {
 };
 
 /* The released layout and numbers. */
-_Static_assert(sizeof(struct keeper_msg) == 8
-               && offsetof(struct keeper_msg, slot) == 4, "released");
-_Static_assert(KEEPER_SLOT == 1 && KEEPER_SERVE == 2 && KEEPER_TRY == 3
-               && KEEPER_LEAVE == 4 && KEEPER_READY == 5 && KEEPER_SERVING == 6
-               && KEEPER_LEFT == 7 && KEEPER_STAYS == 8, "released");
-_Static_assert(VM_SLOT_JOURNAL == 0 && VM_SLOT_CLIENT == 1 && VM_SLOT_NIC == 2
-               && VM_SLOT_UAR == 3 && VM_SLOT_CARRIER == 4
-               && VM_SLOT_QTEST == 5 && VM_SLOT_VECTORS == 6
-               && VM_SLOT_FILES == 9, "released");
-_Static_assert(KEEPER_SLOT_CARRIER == 1019 && KEEPER_SLOT_QTEST == 1020
-               && KEEPER_SLOT_LISTENER == 1021
-               && KEEPER_SLOT_NIC_LISTENER == 1022
-               && KEEPER_SLOT_INSPECTOR == 1023 && KEEPER_N_SLOTS == 1024,
-               "released");
+static_assert(sizeof(struct keeper_msg) == 8
+              && offsetof(struct keeper_msg, slot) == 4, "released");
+static_assert(KEEPER_SLOT == 1 && KEEPER_SERVE == 2 && KEEPER_TRY == 3
+              && KEEPER_LEAVE == 4 && KEEPER_READY == 5 && KEEPER_SERVING == 6
+              && KEEPER_LEFT == 7 && KEEPER_STAYS == 8, "released");
+static_assert(VM_SLOT_JOURNAL == 0 && VM_SLOT_CLIENT == 1 && VM_SLOT_NIC == 2
+              && VM_SLOT_UAR == 3 && VM_SLOT_CARRIER == 4
+              && VM_SLOT_QTEST == 5 && VM_SLOT_VECTORS == 6
+              && VM_SLOT_FILES == 9, "released");
+static_assert(KEEPER_SLOT_CARRIER == 1019 && KEEPER_SLOT_QTEST == 1020
+              && KEEPER_SLOT_LISTENER == 1021
+              && KEEPER_SLOT_NIC_LISTENER == 1022
+              && KEEPER_SLOT_INSPECTOR == 1023 && KEEPER_N_SLOTS == 1024,
+              "released");
 
 bool keeper_msg_send(int sock, enum keeper_msg_type, uint32_t slot, int fd);
 uint32_t keeper_msg_receive(int sock, int slots[KEEPER_N_SLOTS]);

@@ -73,7 +73,7 @@ program_path(void)
 /* Starting and ending workers. */
 
 /* Runs the executable 'program_fd' as a worker on the socket 'fd'. */
-static _Noreturn void
+[[noreturn]] static void
 exec_worker(const struct keeper *k, int program_fd, int fd)
 {
     char **argv = k->config->argv;
@@ -98,7 +98,7 @@ exec_worker(const struct keeper *k, int program_fd, int fd)
 }
 
 /* Becomes a worker on the socket 'fd', in a new child. */
-static _Noreturn void
+[[noreturn]] static void
 become_worker(struct keeper *k, int program_fd, int fd)
 {
     int own_fds[] = { k->current.fd, k->next.fd, k->next.program_fd,

@@ -6,8 +6,6 @@
 
 /* Messages to the service manager, as sd_notify(3) describes them. */
 
-#include <stdbool.h>
-
 int notify_connect(void);
 bool notify_send(int sock, const char *text, int fd);
 

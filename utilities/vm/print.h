@@ -37,7 +37,6 @@
  * Place: pvrdma-vm.c, for --print, domain.c and proxmox/.  The output goes to
  * stdout. */
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* QEMU and libvirt assign slots from the lowest upwards. */

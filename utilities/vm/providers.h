@@ -15,8 +15,6 @@
  *
  * Thread-safety: the process has one thread. */
 
-#include <stdbool.h>
-
 bool providers_load(void);
 void providers_disable(void);
 

@@ -3,7 +3,6 @@
  */
 #include "vm/qemu-option.h"
 
-#include <stdbool.h>
 #include <stdlib.h>
 #include <string.h>
 

@@ -12,8 +12,6 @@
  *
  * Thread-safety: the main thread. */
 
-#include <stdbool.h>
-
 void waiting_init(void);
 void waiting_obey_keeper(int fd);
 int waiting_stop_fd(void);

@@ -34,7 +34,7 @@
 
 #define RETRY_ACCEPT_MS 1000
 
-_Static_assert((int) VM_N_SLOTS <= (int) KEEPER_SLOT_WATCHDOG, "slots");
+static_assert((int) VM_N_SLOTS <= (int) KEEPER_SLOT_WATCHDOG, "slots");
 
 static struct vm_config config;
 static struct vm_keeper keeper;

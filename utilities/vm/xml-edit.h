@@ -15,7 +15,6 @@
  * Trust: the text is any bytes.  Parsing opens no file and no connection. */
 
 #include <libxml/tree.h>
-#include <stdbool.h>
 #include <stddef.h>
 
 char *xml_parse(const char *text, size_t size, xmlDoc **docp);

@@ -23,7 +23,6 @@
  * Trust: see bridge-msg.h.  The process has no capabilities. */
 
 #include <rdma/rdma_cma.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/list.h"

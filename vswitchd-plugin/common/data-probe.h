@@ -18,7 +18,6 @@
  *
  * Thread-safety: one thread for each probe. */
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define DATA_PROBE_MTU_REMEDY                                           \

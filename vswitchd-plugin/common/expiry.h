@@ -24,7 +24,6 @@
  * Trust: a probe does not authenticate the server, since an expired
  * certificate would fail that.  Its result serves diagnosis only. */
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* From when on the doctor warns. */

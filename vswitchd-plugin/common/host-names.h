@@ -19,8 +19,6 @@
  * Trust: each host writes its own hostname.  One that another host has too, as
  * its hostname or its id, is not used. */
 
-#include <stdbool.h>
-
 bool host_names_is_hostname(const char *name);
 void host_names_clear(void);
 void host_names_add(const char *id, const char *hostname);

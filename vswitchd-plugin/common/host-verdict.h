@@ -21,7 +21,6 @@
  *
  * Thread-safety: the function is pure. */
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* How long a host must have been silent.  That is enough for a host with a

@@ -15,8 +15,6 @@
  *
  * Thread-safety: pure functions. */
 
-#include <stdbool.h>
-
 struct ds;
 
 #define NQN_MAX_LENGTH 223

@@ -29,7 +29,6 @@
 
 #include <config.h>
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "daemon.h"

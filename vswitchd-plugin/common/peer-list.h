@@ -24,7 +24,6 @@
  * Thread-safety: pure functions. */
 
 #include <netinet/in.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

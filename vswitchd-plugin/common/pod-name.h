@@ -14,8 +14,6 @@
  *
  * Thread-safety: pure functions. */
 
-#include <stdbool.h>
-
 /* Both members are empty for a port that belongs to no pod. */
 struct pod_name {
     char namespace[64];         /* A DNS label. */

@@ -14,7 +14,6 @@
  *
  * Thread-safety: pure functions. */
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct smap;

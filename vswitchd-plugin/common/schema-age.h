@@ -13,7 +13,6 @@
  *
  * Place: agent/cluster/cluster.c and pvrdma-ctl. */
 
-#include <stdbool.h>
 #include <string.h>
 
 #include "ovsdb-idl.h"

@@ -16,7 +16,6 @@
  *
  * Thread-safety: no state. */
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct ds;

@@ -20,8 +20,8 @@ int real_connect(int fd, const struct sockaddr *, socklen_t)
 int source_address_connect(int fd, const struct sockaddr *, socklen_t)
     __asm__("__wrap_connect");
 
-static _Thread_local struct in6_addr source;    /* IPv4 is mapped. */
-static _Thread_local int last_fd;
+static thread_local struct in6_addr source;    /* IPv4 is mapped. */
+static thread_local int last_fd;
 
 /* NULL, or the unspecified address, leaves the choice to the kernel. */
 void

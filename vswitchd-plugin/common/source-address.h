@@ -22,7 +22,6 @@
  * Thread-safety: each thread has its own source. */
 
 #include <netinet/in.h>
-#include <stdbool.h>
 
 void source_address_set(const struct in6_addr *);
 int source_address_get_socket(void);

@@ -8,6 +8,7 @@
 #include <arpa/inet.h>
 #include <ctype.h>
 #include <limits.h>
+#include <stdckdint.h>
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
@@ -51,8 +52,7 @@ scan_decimal(const char **sp, uint64_t *np)
     const char *start = *sp;
 
     for (*np = 0; isdigit((unsigned char) **sp); ++*sp) {
-        if (__builtin_mul_overflow(*np, 10, np)
-            || __builtin_add_overflow(*np, **sp - '0', np)) {
+        if (ckd_mul(np, *np, 10) || ckd_add(np, *np, **sp - '0')) {
             return false;
         }
     }
@@ -186,9 +186,8 @@ evaluate(const struct amount *a, uint64_t base, uint64_t *np)
     for (unsigned int i = 0; i < a->power; i++) {
         unit *= base;
     }
-    return (!__builtin_mul_overflow(a->whole, unit, np)
-            && !__builtin_add_overflow(*np, a->fraction * unit / a->scale,
-                                       np));
+    return (!ckd_mul(np, a->whole, unit)
+            && !ckd_add(np, *np, a->fraction * unit / a->scale));
 }
 
 static bool

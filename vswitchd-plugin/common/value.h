@@ -21,7 +21,6 @@
  * Thread-safety: no state. */
 
 #include <netinet/in.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "openvswitch/types.h"

@@ -19,8 +19,6 @@
  *
  * Thread-safety: no other thread may exist. */
 
-#include <stdbool.h>
-
 #define JAIL_USER "pvrdma-relay"
 
 /* Exit status of the relay's first process: the relay runs, but the system

@@ -17,7 +17,6 @@
  *
  * Thread-safety: none needed, one thread. */
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -45,7 +45,7 @@ struct relay_msg {
     struct relay_limit limits[RELAY_MAX_LIMITS];
 };
 
-_Static_assert(sizeof(struct relay_msg_hdr) == 16, "wire format");
-_Static_assert(sizeof(struct relay_limit) == 24, "wire format");
+static_assert(sizeof(struct relay_msg_hdr) == 16, "wire format");
+static_assert(sizeof(struct relay_limit) == 24, "wire format");
 
 #endif /* relay/relay-msg.h */

@@ -16,7 +16,6 @@
 
 #include <config.h>
 
-#include <stdbool.h>
 #include <stdlib.h>
 
 #include "netdev-provider.h"

@@ -42,7 +42,7 @@ static realloc_function *_Atomic next_realloc;
 static bool is_glibc;           /* Both are the C library's. */
 
 /* This thread is in find_allocator(). */
-static _Thread_local volatile bool is_finding
+static thread_local volatile bool is_finding
     __attribute__((tls_model("initial-exec")));
 
 /* Returns the definition of 'name' that a program would get without this file.

@@ -42,7 +42,7 @@ INTERPOSE(shmdt, LIBC_BASE_VERSION);
 /* Calls the next definition of NAME, and returns its result as a long. */
 #define CALL_NEXT(NAME, ...) \
     (next_functions.NAME \
-     ? (long) ((__typeof__(&(NAME))) next_functions.NAME)(__VA_ARGS__) \
+     ? (long) ((typeof(&(NAME))) next_functions.NAME)(__VA_ARGS__)     \
      : syscall(SYS_##NAME, __VA_ARGS__))
 
 /* A region at the new addresses has lost its pages, to this call or to one

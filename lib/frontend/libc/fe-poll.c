@@ -24,7 +24,7 @@
 /* Declares fe_NAME() as the symbol NAME, which headers may define inline. */
 #define INTERPOSE(NAME, ...) \
     FE_EXPORT int fe_##NAME(__VA_ARGS__) __asm__(#NAME)
-#define CALL_NEXT(NAME, ...) ((__typeof__(&fe_##NAME)) NEXT(NAME))(__VA_ARGS__)
+#define CALL_NEXT(NAME, ...) ((typeof(&fe_##NAME)) NEXT(NAME))(__VA_ARGS__)
 
 INTERPOSE(epoll_wait, int, struct epoll_event *, int, int);
 INTERPOSE(epoll_pwait, int, struct epoll_event *, int, int, const sigset_t *);

@@ -19,11 +19,11 @@
 #if __has_attribute(symver)
 #define INTERPOSE(NAME, VERSION) \
     FE_EXPORT __attribute__((symver(#NAME "@" VERSION))) \
-    __typeof__(NAME) interposed_##NAME
+    typeof(NAME) interposed_##NAME
 #else
 #define INTERPOSE(NAME, VERSION) \
     __asm__(".symver interposed_" #NAME ", " #NAME "@" VERSION); \
-    FE_EXPORT __typeof__(NAME) interposed_##NAME
+    FE_EXPORT typeof(NAME) interposed_##NAME
 #endif
 
 #endif /* lib/frontend/libc/interpose.h */

@@ -3,7 +3,7 @@
 
 #include "frontend/libibverbs/fe-errno.h"
 
-_Thread_local bool fe_errno_counts;
+thread_local bool fe_errno_counts;
 _Atomic ptrdiff_t fe_errno_offset;
 
 /* Must precede FE_KEEP_ERRNO_FAST.  A constructor would be too late for a

@@ -22,11 +22,10 @@
 
 #include <errno.h>
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stddef.h>
 
 /* True if the running verb's errno is for the program. */
-extern _Thread_local bool fe_errno_counts
+extern thread_local bool fe_errno_counts
     __attribute__((tls_model("initial-exec"), visibility("hidden")));
 
 /* From the thread pointer to errno, which is the same in each thread. */

@@ -8,7 +8,6 @@
  * handler would otherwise run without ending the wait. */
 
 #include <signal.h>
-#include <stdbool.h>
 
 struct fe_signals {
     bool blocked;

@@ -17,7 +17,7 @@
  * while this thread answers the next. */
 #define GATHER_NS (50 * CLOCK_NS_PER_US)
 
-static __thread struct {
+static thread_local struct {
     struct loop_lane {
         struct lane *lane;
         uint64_t event_ns;      /* When the lane may last have given one. */
@@ -269,7 +269,7 @@ sleep_on_lanes(struct wait *wait, uint64_t timeout_ns)
     const struct timespec timeout = { .tv_nsec = (long) timeout_ns };
     struct pollfd fds[AWAIT_MAX_LANES + LOOP_MAX_FDS];
     const struct loop_call *call = wait->call;
-    __typeof__(&ppoll) next_ppoll = NEXT(ppoll);
+    typeof(&ppoll) next_ppoll = NEXT(ppoll);
     unsigned int n_lanes = wait->await.n;
 
     memcpy(fds, wait->await.fds, n_lanes * sizeof *fds);

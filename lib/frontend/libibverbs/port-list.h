@@ -14,8 +14,6 @@
  *
  * Place: fe-device.c, once per process. */
 
-#include <stdbool.h>
-
 char *port_list_get(void);
 bool port_list_hides_host(void);
 

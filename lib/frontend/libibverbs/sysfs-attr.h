@@ -14,7 +14,6 @@
  *
  * Thread-safety: has no state. */
 
-#include <stdbool.h>
 #include <stddef.h>
 
 struct snapshot;

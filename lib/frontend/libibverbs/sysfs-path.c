@@ -40,7 +40,7 @@ enum reach { REACH_UNKNOWN, REACH_NO, REACH_YES };
 static _Atomic enum reach reach;
 
 /* Initial-exec, because other TLS models may allocate at the first access. */
-static _Thread_local bool suspended __attribute__((tls_model("initial-exec")));
+static thread_local bool suspended __attribute__((tls_model("initial-exec")));
 
 /* Turns redirection off or on for this thread.  Returns the former state. */
 bool

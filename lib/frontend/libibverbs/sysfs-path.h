@@ -17,8 +17,6 @@
  * Thread-safety: any thread.  Unrelated paths are handled without locks or
  * allocation, so also in signal handlers. */
 
-#include <stdbool.h>
-
 #include "sysfs-tree.h"
 
 enum sysfs_use {

@@ -31,7 +31,6 @@
  * Trust: a tree is used only below a directory that belongs to the effective
  * user and is closed to all others. */
 
-#include <stdbool.h>
 #include <stddef.h>
 
 struct fe_device;

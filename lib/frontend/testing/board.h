@@ -17,7 +17,6 @@
  * copied once, and no other value is used as an index or a length. */
 
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #define BOARD_VERSION 1
@@ -45,7 +44,7 @@ struct board {
     _Atomic uint64_t n_contexts;
     _Atomic uint64_t qps[BOARD_N_QPS];  /* See checks.c. */
 };
-_Static_assert(sizeof(struct board) == 928 + 8 * BOARD_N_QPS, "file format");
+static_assert(sizeof(struct board) == 928 + 8 * BOARD_N_QPS, "file format");
 
 struct board *board_get(void);
 const struct board_rule *board_get_rule(unsigned int index);

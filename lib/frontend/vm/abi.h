@@ -27,7 +27,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-_Static_assert(__BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__, "as the ABI is");
+static_assert(__BYTE_ORDER__ == __ORDER_LITTLE_ENDIAN__, "as the ABI is");
 
 #define ABI_VENDOR_ID 0x15ad
 #define ABI_DEVICE_ID 0x0820
@@ -413,15 +413,15 @@ abi_stride(uint32_t header, uint32_t max_sge)
     return abi_pow2(header + 16 * abi_max_sge(max_sge));
 }
 
-_Static_assert(sizeof(struct abi_caps) == 208, "ABI");
-_Static_assert(offsetof(struct abi_caps, max_ah) == 164, "ABI");
-_Static_assert(offsetof(struct abi_shared, caps) == 72, "ABI");
-_Static_assert(sizeof(struct abi_qp_attr) == 160, "ABI");
-_Static_assert(offsetof(struct abi_qp_attr, ah) == 80, "ABI");
-_Static_assert(offsetof(struct abi_create_qp, type) == 59, "ABI");
-_Static_assert(sizeof(struct abi_command) == 184, "ABI");
-_Static_assert(sizeof(struct abi_response) == 176, "ABI");
-_Static_assert(sizeof(struct abi_send) == 80, "ABI");
-_Static_assert(sizeof(struct abi_cqe) == 64, "ABI");
+static_assert(sizeof(struct abi_caps) == 208, "ABI");
+static_assert(offsetof(struct abi_caps, max_ah) == 164, "ABI");
+static_assert(offsetof(struct abi_shared, caps) == 72, "ABI");
+static_assert(sizeof(struct abi_qp_attr) == 160, "ABI");
+static_assert(offsetof(struct abi_qp_attr, ah) == 80, "ABI");
+static_assert(offsetof(struct abi_create_qp, type) == 59, "ABI");
+static_assert(sizeof(struct abi_command) == 184, "ABI");
+static_assert(sizeof(struct abi_response) == 176, "ABI");
+static_assert(sizeof(struct abi_send) == 80, "ABI");
+static_assert(sizeof(struct abi_cqe) == 64, "ABI");
 
 #endif /* lib/frontend/vm/abi.h */

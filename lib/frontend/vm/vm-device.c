@@ -22,8 +22,8 @@
 #include "verbs/qp.h"
 #include "verbs/srq.h"
 
-_Static_assert(VM_SLOT_FILES - VM_SLOT_VECTORS == ABI_N_VECTORS, "slots");
-_Static_assert(VM_N_SLOTS - VM_SLOT_FILES == GUEST_MEMORY_MAX_FILES, "slots");
+static_assert(VM_SLOT_FILES - VM_SLOT_VECTORS == ABI_N_VECTORS, "slots");
+static_assert(VM_N_SLOTS - VM_SLOT_FILES == GUEST_MEMORY_MAX_FILES, "slots");
 
 /* The core's callbacks. */
 

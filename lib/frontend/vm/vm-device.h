@@ -27,7 +27,6 @@
  *
  * Trust: the guest and QEMU are not trusted. */
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "frontend/vm/host/ram-mappings.h"

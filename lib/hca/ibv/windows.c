@@ -12,8 +12,8 @@
 /* The kernel's IB_WC_WITH_INVALIDATE, which rdma_rxe gives to user space in
  * place of IBV_WC_WITH_INV. */
 #define RXE_WC_WITH_INV (1 << 2)
-_Static_assert(HCA_WC_MAY_INVALIDATE == (RXE_WC_WITH_INV | IBV_WC_WITH_INV),
-               "both flags");
+static_assert(HCA_WC_MAY_INVALIDATE == (RXE_WC_WITH_INV | IBV_WC_WITH_INV),
+              "both flags");
 
 struct hca_mw {
     struct ibv_mw *ibv;

@@ -15,7 +15,6 @@
  *
  * Thread-safety: the caller serializes the calls for one window. */
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct hca;

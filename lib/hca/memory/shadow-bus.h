@@ -29,7 +29,6 @@
  * Trust: addresses and page lists are the guest's.  They reach memory only
  * through the bus map. */
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/list.h"

@@ -33,7 +33,6 @@
  * Trust: keys are a guest's or a peer's, and are looked up in the QP's domain.
  * Only a window has remote rights. */
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct hca_sge;

@@ -23,7 +23,6 @@
  *
  * Trust: addresses and page lists are the guest's. */
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

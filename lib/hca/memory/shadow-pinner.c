@@ -37,7 +37,7 @@ struct shadow_pinner {
     bool stop;                  /* The threads are to end. */
 };
 
-static _Thread_local bool never_waits
+static thread_local bool never_waits
     __attribute__((tls_model("initial-exec")));
 
 /* The lock is held. */

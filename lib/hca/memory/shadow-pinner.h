@@ -23,7 +23,6 @@
  *
  * Thread-safety: the caller holds the device's mutex and no lane. */
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/list.h"

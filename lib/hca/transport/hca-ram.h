@@ -19,7 +19,6 @@
  * Thread-safety: hca_ram_find() needs no lock once hca_ram_get_status() has
  * returned 0.  All else needs the device's mutex and no lane. */
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

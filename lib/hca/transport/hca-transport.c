@@ -25,7 +25,7 @@
  * their events, and transports do not. */
 #define EVENT_TAG 4
 #define EVENT_LANE 3
-_Static_assert(PORT_CHANNEL_MAX_LANES <= EVENT_LANE + 1, "lanes must fit");
+static_assert(PORT_CHANNEL_MAX_LANES <= EVENT_LANE + 1, "lanes must fit");
 
 enum state { MADE, CONNECTING, PROBING, PROVED, SWITCHING, CARRIES };
 

@@ -23,8 +23,6 @@
  *
  * Thread-safety: the caller holds the device's mutex and no lane. */
 
-#include <stdbool.h>
-
 struct channel;
 struct device;
 struct port_msg_transport;

@@ -15,7 +15,7 @@
 #define MAX_SEGMENTS 64         /* Its UDP_MAX_SEGMENTS. */
 #define N_PRIORITIES 8
 
-_Static_assert(sizeof(struct virtio_net_hdr) == OUTPUT_VNET_SIZE, "header");
+static_assert(sizeof(struct virtio_net_hdr) == OUTPUT_VNET_SIZE, "header");
 
 static const struct virtio_net_hdr no_offload;
 

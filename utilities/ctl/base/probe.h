@@ -17,7 +17,6 @@
  *
  * Trust: a result is any JSON; the probe_get*() functions check types. */
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "common/data-probe.h"

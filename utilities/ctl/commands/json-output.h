@@ -15,7 +15,6 @@
  *
  * Thread-safety: one thread. */
 
-#include <stdbool.h>
 #include <stddef.h>
 
 struct ctl_command;

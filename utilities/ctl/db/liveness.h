@@ -18,7 +18,6 @@
  * Trust: any host can write reports.  A false one causes a question, or keeps
  * a silent host alive until an honest witness reports it. */
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* How long an agent may take to answer. */

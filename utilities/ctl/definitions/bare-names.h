@@ -25,8 +25,6 @@
  *
  * Thread-safety: one thread. */
 
-#include <stdbool.h>
-
 struct ovsdb_idl_row;
 struct sset;
 

@@ -17,8 +17,6 @@
  *
  * Thread-safety: one thread. */
 
-#include <stdbool.h>
-
 struct ctl_context;
 struct ovsdb_idl_column;
 struct ovsdb_idl_row;

@@ -15,8 +15,6 @@
  *
  * Thread-safety: one thread. */
 
-#include <stdbool.h>
-
 struct ovsdb_idl_row;
 struct smap;
 

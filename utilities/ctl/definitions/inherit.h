@@ -17,7 +17,6 @@
  *
  * Thread-safety: one thread. */
 
-#include <stdbool.h>
 #include <stddef.h>
 
 struct ctl_context;

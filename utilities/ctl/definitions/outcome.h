@@ -19,8 +19,6 @@
  * Trust: hosts write the reports.  They are escaped before they are
  * printed. */
 
-#include <stdbool.h>
-
 #include "db-ctl-base.h"
 #include "openvswitch/dynamic-string.h"
 

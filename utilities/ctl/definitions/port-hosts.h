@@ -13,8 +13,6 @@
  *
  * Place: define.c sets it; the others read it. */
 
-#include <stdbool.h>
-
 struct ctl_context;
 struct pvrec_port;
 

@@ -14,7 +14,6 @@
  *
  * Trust: the operator's words.  A mistake sets ctx->error. */
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "smap.h"

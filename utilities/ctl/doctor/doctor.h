@@ -20,7 +20,6 @@
  *
  * Trust: names and messages come from any host, and are escaped on output. */
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "compiler.h"

@@ -23,7 +23,6 @@
  *
  * Trust: statements_parse() takes any bytes.  Its strings are UTF-8. */
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "smap.h"

@@ -11,8 +11,6 @@
  *
  * Thread-safety: one thread. */
 
-#include <stdbool.h>
-
 #include "compiler.h"
 #include "ctl/guard/snapshot.h"
 

@@ -29,7 +29,6 @@
  * guard_end() after each run of the commands; guard_report() after the commit.
  */
 
-#include <stdbool.h>
 #include <stddef.h>
 
 struct ctl_command;

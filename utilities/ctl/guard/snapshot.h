@@ -17,8 +17,6 @@
  * Trust: hosts write the reports.  Definitions in rows that hosts made are
  * ignored, as agents ignore them. */
 
-#include <stdbool.h>
-
 #include "openvswitch/shash.h"
 #include "openvswitch/uuid.h"
 #include "smap.h"

@@ -9,7 +9,6 @@
  * A function that returns "char *" returns NULL for success and a malloc()ed
  * message otherwise, unless its comment says something else. */
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "compiler.h"

@@ -61,11 +61,15 @@ def fetch_programs(target: Path, scratch: Path) -> None:
 
 
 def bootstrap(release: str, target: Path, *options: str) -> None:
+    """Like Debian's images, the root has the security archive as a source."""
+    sources = [f'deb {address} {release}{suffix} main'
+               for suffix, address in cache.mirrors().items()
+               if suffix in ('', '-security')]
     output('unshare', '--mount', find_tool('mmdebstrap', 'mmdebstrap'),
            '--mode=root', '--variant=apt', '--dpkgopt=force-unsafe-io',
            '--dpkgopt=path-exclude=/usr/share/doc/*',
            '--dpkgopt=path-exclude=/usr/share/locale/*', *options, release,
-           target, cache.mirrors()[''])
+           target, *sources)
 
 
 def make_node_root(target: Path, _scratch: Path) -> None:

@@ -16,7 +16,6 @@
  *
  * Trust: the value is any string. */
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdio.h>
 

@@ -25,7 +25,6 @@
  *
  * Trust: the file is any bytes.  Values have no control character but tabs. */
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #define CONF_MAX_SIZE (1 << 20)         /* That of a file in /etc/pve. */

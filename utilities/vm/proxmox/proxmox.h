@@ -22,7 +22,6 @@
  *
  * Trust: the file is any bytes.  None of them gets into the script. */
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdio.h>
 

@@ -12,8 +12,6 @@
  *
  * Place: proxmox.c. */
 
-#include <stdbool.h>
-
 struct args;
 struct conf;
 

@@ -16,8 +16,6 @@
  * Trust: a descriptor is passed on only if it is a memfd that cannot shrink.
  * Closing another kind could block the receiver. */
 
-#include <stdbool.h>
-
 #include "agent/port/session.h"
 
 struct channel;

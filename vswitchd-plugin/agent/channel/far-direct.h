@@ -20,8 +20,6 @@
  *
  * Trust: the other host may offer only its own address or its port's. */
 
-#include <stdbool.h>
-
 #include "agent/stream/relay-cause.h"
 
 struct channel;

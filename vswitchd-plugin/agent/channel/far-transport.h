@@ -24,7 +24,6 @@
  * Trust: an endpoint that may open the adapter can report a wrong result.  A
  * false failure keeps the host's QPs on tcp until the next probe. */
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "agent/channel/far-channel.h"

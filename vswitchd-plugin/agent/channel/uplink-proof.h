@@ -23,7 +23,6 @@
  *
  * Life cycle: a pointer is good until uplink_proof_recheck(). */
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct json;

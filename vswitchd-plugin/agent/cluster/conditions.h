@@ -12,8 +12,6 @@
  *
  * Place: agent/cluster/cluster.c. */
 
-#include <stdbool.h>
-
 struct ovsdb_idl;
 struct ovsdb_idl_condition;
 struct sset;

@@ -18,7 +18,6 @@
  * Trust: any host can insert Switch and Port rows, but only with its name in
  * 'created_by'.  Such rows are skipped. */
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

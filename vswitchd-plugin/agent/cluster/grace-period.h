@@ -18,8 +18,6 @@
  *
  * Thread-safety: one thread. */
 
-#include <stdbool.h>
-
 struct json;
 struct ovsdb_idl;
 

@@ -25,8 +25,6 @@
  *
  * Trust: an NQN is any bytes of a guest.  Any host can claim one. */
 
-#include <stdbool.h>
-
 struct cluster_source;
 struct hmap;
 struct ovsdb_idl;

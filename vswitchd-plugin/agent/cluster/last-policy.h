@@ -37,8 +37,6 @@
  * Trust: a file that is not valid as a whole, or is of an unknown version,
  * counts as no policy. */
 
-#include <stdbool.h>
-
 struct json;
 struct replica;
 struct scope;

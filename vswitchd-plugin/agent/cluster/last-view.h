@@ -26,8 +26,6 @@
  * Trust: each value is checked against the schema.  A file with a wrong one
  * counts as none. */
 
-#include <stdbool.h>
-
 struct json;
 struct ovsdb_idl;
 

@@ -17,8 +17,6 @@
  * Life cycle: outage_reset() for each new remote; outage_run() and
  * outage_wait() in each round; outage_end() when the database answers. */
 
-#include <stdbool.h>
-
 struct host_config;
 struct ovsdb_idl;
 

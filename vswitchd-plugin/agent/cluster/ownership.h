@@ -26,7 +26,6 @@
  *
  * Trust: only hosts that an operator has listed count. */
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

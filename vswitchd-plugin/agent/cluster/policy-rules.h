@@ -24,8 +24,6 @@
  * Trust: policy_rules_are_valid() takes any JSON; the others need valid
  * rules. */
 
-#include <stdbool.h>
-
 struct json;
 struct scope;
 

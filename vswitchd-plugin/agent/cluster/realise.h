@@ -20,8 +20,6 @@
  *
  * Thread-safety: one thread. */
 
-#include <stdbool.h>
-
 struct ovsdb_idl;
 struct scope;
 struct smap;

@@ -21,8 +21,6 @@
  * Trust: any host can write a report.  The verdict therefore moves only ports
  * that follow their VMs, among hosts that an operator has listed. */
 
-#include <stdbool.h>
-
 #include "agent/cluster/dead-hosts.h"
 
 struct ovsdb_idl;

@@ -20,7 +20,6 @@
  *
  * Thread-safety: main thread only. */
 
-#include <stdbool.h>
 #include <stddef.h>
 
 struct expiry_chain;

@@ -17,8 +17,6 @@
  *
  * Thread-safety: one thread. */
 
-#include <stdbool.h>
-
 struct ovsdb_idl;
 struct replica;
 struct scope;

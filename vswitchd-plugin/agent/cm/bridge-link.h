@@ -15,7 +15,6 @@
  * Life cycle: bridge_link_open(), then bridge_link_close(), which the callback
  * may call. */
 
-#include <stdbool.h>
 #include <sys/types.h>
 
 #include "agent/util/events.h"

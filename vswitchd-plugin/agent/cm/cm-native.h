@@ -18,8 +18,6 @@
  * Trust: a session may name only its port's QPs.  A native endpoint ends
  * an existing connection if a new one names the same QP of this host. */
 
-#include <stdbool.h>
-
 struct cm_end;
 struct path_decision;
 struct port_msg_cm;

@@ -6,7 +6,6 @@
 
 /* What cm.c shares with cm-native.c. */
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "openvswitch/hmap.h"

@@ -16,8 +16,6 @@
  *
  * Thread-safety: one thread. */
 
-#include <stdbool.h>
-
 struct ovs_name;
 struct ovsdb_idl;
 struct ovsrec_bridge;

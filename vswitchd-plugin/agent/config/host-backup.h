@@ -24,8 +24,6 @@
  *
  * Trust: the file may hold anything.  It is restored whole or not at all. */
 
-#include <stdbool.h>
-
 struct ovsdb_idl;
 struct scope;
 

@@ -19,8 +19,6 @@
  *
  * Trust: host_rows_restore() takes any JSON. */
 
-#include <stdbool.h>
-
 struct json;
 struct ovsdb_idl_txn;
 struct ovsrec_open_vswitch;

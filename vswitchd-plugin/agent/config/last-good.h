@@ -26,8 +26,6 @@
  * Trust: what the file holds is validated like the database's values.  Without
  * usable values an Interface with a mistake stays down. */
 
-#include <stdbool.h>
-
 #include "smap.h"
 
 struct json;

@@ -17,8 +17,6 @@
  *
  * Thread-safety: one thread. */
 
-#include <stdbool.h>
-
 #include "agent/util/scope.h"
 
 struct ovsdb_idl;

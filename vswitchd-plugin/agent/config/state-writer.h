@@ -18,8 +18,6 @@
  * Thread-safety: the main thread.  The writing threads take no lock, so the
  * agent may fork. */
 
-#include <stdbool.h>
-
 struct json;
 
 int state_writer_init(void);

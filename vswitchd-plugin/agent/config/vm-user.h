@@ -21,7 +21,6 @@
  * Trust: the setting is the operator's.  Nothing that an endpoint sends has a
  * part in it. */
 
-#include <stdbool.h>
 #include <sys/types.h>
 
 #define VM_USER_DEFAULT "pvrdma-vm"

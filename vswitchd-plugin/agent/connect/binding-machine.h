@@ -53,7 +53,6 @@
  * module changes a struct binding.  It has no I/O and no clock, and
  * tests/unit/agent/binding-model.c runs it in every order. */
 
-#include <stdbool.h>
 #include <stdint.h>
 
 enum binding_state {

@@ -7,7 +7,6 @@
 /* What the endpoint and the operator are told about a wish.  Nothing here
  * changes a binding. */
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "openvswitch/compiler.h"

@@ -19,8 +19,6 @@
  *
  * Place: far-wish.c begins and extends a rest, and wish.c ends it. */
 
-#include <stdbool.h>
-
 #include "heap.h"
 
 struct wish;

@@ -18,7 +18,6 @@
  * Trust: a status is a gateway's, and a text another host's. */
 
 #include <netinet/in.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -23,8 +23,6 @@
  *
  * Place: handover.c.  No I/O and no clock. */
 
-#include <stdbool.h>
-
 #include "agent/gateway/gateway-paths.h"
 
 #define HANDOVER_NAME_SIZE 64

@@ -24,7 +24,6 @@
  * Trust: a guest can make its own paths look lost, one for each array that it
  * may reach. */
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct port;

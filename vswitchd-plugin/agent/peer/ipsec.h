@@ -22,7 +22,6 @@
  * ipsec_wait() in each round. */
 
 #include <netinet/in.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 void ipsec_init(void);

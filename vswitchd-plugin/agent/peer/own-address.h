@@ -26,8 +26,6 @@
  *
  * Thread-safety: main thread only. */
 
-#include <stdbool.h>
-
 struct host_config;
 struct in6_addr;
 

@@ -21,7 +21,6 @@
  * Life cycle: all zeros is no attempt; peer_dial_cancel() at the end. */
 
 #include <netinet/in.h>
-#include <stdbool.h>
 
 struct stream;
 

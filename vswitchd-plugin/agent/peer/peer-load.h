@@ -19,8 +19,6 @@
  *
  * Thread-safety: no I/O, no clock and no global state. */
 
-#include <stdbool.h>
-
 /* Between two "busy" messages, and between two checks for a backlog. */
 #define PEER_LOAD_TELL_MS 500
 

@@ -20,8 +20,6 @@
  *
  * Life cycle: all zeros at first; peer_silence_reset() at the end. */
 
-#include <stdbool.h>
-
 #include "common/data-probe.h"
 
 struct remote_host;

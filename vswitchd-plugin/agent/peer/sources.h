@@ -21,7 +21,6 @@
  * Thread-safety: main thread only. */
 
 #include <netinet/in.h>
-#include <stdbool.h>
 
 struct remote_host;
 struct tcp_stats;

@@ -16,7 +16,6 @@
  * Thread-safety: main thread only. */
 
 #include <netinet/in.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 /* All zeros is no connection. */

@@ -29,7 +29,6 @@
  *
  * Thread-safety: none. */
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <string.h>

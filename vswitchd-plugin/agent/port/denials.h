@@ -15,7 +15,6 @@
  * Place: wherever a connection, a datagram's destination, a group's member or
  * an rdma_cm request gets no path.  port/refusals.h counts limits. */
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "wire/port-msg.h"

@@ -17,7 +17,6 @@
  *
  * Thread-safety: main thread only. */
 
-#include <stdbool.h>
 #include <stddef.h>
 
 struct port;

@@ -18,7 +18,6 @@
  * Place: registry.c keeps it up to date; connect/vm-leave.c brings the
  * device's questions. */
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "agent/cluster/ownership.h"

@@ -13,8 +13,6 @@
  *
  * Place: agent/handlers.c and agent/connect/connect-msg.c. */
 
-#include <stdbool.h>
-
 struct port_msg_connect;
 struct port_msg_hello;
 struct session;

@@ -18,7 +18,6 @@
  * Trust: guests write the bucket at any time.  What is read here is for
  * operators alone. */
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct ds;

@@ -14,7 +14,7 @@
 #include "openvswitch/shash.h"
 #include "wire/counters.h"
 
-_Static_assert(PORT_N_REFUSALS == N_REFUSALS, "port.h counts all kinds");
+static_assert(PORT_N_REFUSALS == N_REFUSALS, "port.h counts all kinds");
 
 #define PREFIX "refused_"
 

@@ -14,7 +14,6 @@
  * Trust: a tap goes only to a session that agent/config/vm-user.h vouches
  * for.  The counters are the device's claims, except for the tap's drops. */
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -22,8 +22,6 @@
  *
  * Thread-safety: one thread. */
 
-#include <stdbool.h>
-
 struct port;
 
 struct separation {

@@ -17,7 +17,6 @@
  * Trust: all of it is the endpoint's claim and alone grants no privilege; see
  * agent/config/vm-user.h for what does. */
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "wire/port-msg-vm.h"

@@ -14,8 +14,6 @@
  *
  * Thread-safety: one thread. */
 
-#include <stdbool.h>
-
 struct ovsdb_idl;
 
 bool ports_in_use_run(void);

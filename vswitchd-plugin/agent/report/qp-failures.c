@@ -19,7 +19,7 @@
 
 VLOG_DEFINE_THIS_MODULE(pvrdma_qp_failures);
 
-_Static_assert(PORT_N_STATUSES == FAILURES_N_STATUSES, "port.h counts all");
+static_assert(PORT_N_STATUSES == FAILURES_N_STATUSES, "port.h counts all");
 
 /* A port may log a burst of lines, and then one line in each interval. */
 #define BURST 32

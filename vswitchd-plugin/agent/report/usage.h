@@ -16,7 +16,6 @@
  * Trust: the numbers are the endpoints' claims.  Only the members of a direct
  * group, which share their memory, can change each other's. */
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct session;

@@ -21,7 +21,6 @@
  * Place: tracer.c has it word each question and judge each answer.  Pure. */
 
 #include <netinet/in.h>
-#include <stdbool.h>
 
 #include "agent/rules/trace-text.h"
 #include "agent/rules/verdict.h"

@@ -18,7 +18,6 @@
  * pair knows only by name.  A pair outlasts the move of either port. */
 
 #include <netinet/in.h>
-#include <stdbool.h>
 
 #include "agent/rules/half.h"
 #include "agent/rules/verdict.h"

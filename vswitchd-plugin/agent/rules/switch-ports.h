@@ -16,7 +16,6 @@
  * switch_ports_uninit(). */
 
 #include <netinet/in.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "openvswitch/hmap.h"

@@ -16,7 +16,6 @@
  * is not known here makes the whole trace unreadable. */
 
 #include <netinet/in.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

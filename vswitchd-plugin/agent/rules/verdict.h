@@ -16,7 +16,6 @@
  * each trace that it repeats.  Pure: times are arguments, in ms. */
 
 #include <netinet/in.h>
-#include <stdbool.h>
 
 #include "agent/path/path.h"
 

@@ -15,7 +15,6 @@
  * Life cycle: vswitchd_connect() before vswitchd_call(); vswitchd_run() and
  * vswitchd_wait() in each round. */
 
-#include <stdbool.h>
 #include <stddef.h>
 
 /* ovs-vswitchd answers so many in one round of its main loop. */

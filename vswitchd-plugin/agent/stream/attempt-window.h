@@ -18,8 +18,6 @@
  *
  * Thread-safety: the main thread's.  No I/O and no clock. */
 
-#include <stdbool.h>
-
 #include "openvswitch/list.h"
 
 #define ATTEMPT_WINDOW 32

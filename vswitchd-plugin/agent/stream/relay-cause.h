@@ -14,8 +14,6 @@
  *
  * Thread-safety: one thread. */
 
-#include <stdbool.h>
-
 struct host_config;
 struct port;
 struct session;

@@ -27,7 +27,6 @@
  * time_msec(). */
 
 #include <limits.h>
-#include <stdbool.h>
 
 #define STREAM_NEVER LLONG_MAX
 

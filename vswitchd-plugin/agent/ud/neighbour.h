@@ -16,7 +16,6 @@
  *
  * Trust: a port learns nothing about ports that the switch keeps from it. */
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct port;

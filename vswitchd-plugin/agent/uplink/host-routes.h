@@ -16,7 +16,6 @@
  *
  * Thread-safety: one thread. */
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct hca_gid;

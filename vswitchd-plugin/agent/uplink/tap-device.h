@@ -13,7 +13,6 @@
  * Place: taps.c calls this, which asks the process of agent/tap-maker.h. */
 
 #include <net/if.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #define TAP_PREFIX "pvr"

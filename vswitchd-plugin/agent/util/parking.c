@@ -29,7 +29,7 @@ void parking_immediate_wake(const char *where)
     __asm__("__wrap_poll_immediate_wake_at");
 
 /* What this thread has waited for since parking_begin(). */
-static _Thread_local struct {
+static thread_local struct {
     int fd;                     /* -1: none. */
     long long int pause_ms;     /* 0 also for anything but input on 'fd'. */
 } waits;

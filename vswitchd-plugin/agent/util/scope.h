@@ -16,7 +16,6 @@
  *
  * Thread-safety: one thread. */
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "sset.h"

@@ -16,7 +16,6 @@
  *
  * Trust: every byte and descriptor is the client's. */
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -24,7 +24,6 @@
  * file may shrink at any time. */
 
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 #include <sys/types.h>
 

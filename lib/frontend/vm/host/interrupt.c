@@ -18,7 +18,7 @@
 
 /* Between interrupt_gather() and interrupt_flush().  Other threads do not wait
  * for this one, which may have lost its processor. */
-static _Thread_local struct {
+static thread_local struct {
     bool gathers;
     struct vm_interrupts *owed; /* Has a notice without an interrupt. */
 } this_thread;

@@ -16,7 +16,6 @@
  *
  * Thread-safety: the devices' thread. */
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <sys/types.h>
 

@@ -22,7 +22,6 @@
  * connection. */
 
 #include <linux/vfio.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <sys/socket.h>

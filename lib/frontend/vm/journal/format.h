@@ -223,7 +223,7 @@ struct state_image {
 
 /* The released layouts and numbers.  tests/system/lib/vm-formats.py checks
  * their meanings. */
-#define STORED(CONDITION) _Static_assert(CONDITION, "stored format")
+#define STORED(CONDITION) static_assert(CONDITION, "stored format")
 #define STORED_AT(TYPE, MEMBER, OFFSET) \
     STORED(offsetof(struct TYPE, MEMBER) == (OFFSET))
 

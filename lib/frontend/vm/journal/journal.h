@@ -22,7 +22,6 @@
  *
  * Trust: none in the predecessor, which the guest may have subverted. */
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
@@ -66,7 +65,7 @@ struct journal_head {
 
 /* The released layout and numbers.  tests/system/lib/vm-formats.py checks
  * their meanings. */
-#define HEAD(CONDITION) _Static_assert(CONDITION, "the journal's head")
+#define HEAD(CONDITION) static_assert(CONDITION, "the journal's head")
 #define HEAD_AT(MEMBER, OFFSET) \
     HEAD(offsetof(struct journal_head, MEMBER) == (OFFSET))
 

@@ -14,7 +14,6 @@
  * Trust: the bytes that it reads may be anything, but must not change, and
  * must be aligned to 8. */
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

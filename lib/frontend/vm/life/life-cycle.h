@@ -20,7 +20,6 @@
  *
  * Thread-safety: no state. */
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "frontend/vm/migration/refusal.h"

@@ -15,7 +15,6 @@
  *
  * Thread-safety: the device's thread. */
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "frontend/vm/vm-device.h"

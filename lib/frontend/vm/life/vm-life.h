@@ -13,7 +13,6 @@
  *
  * Thread-safety: the device's thread. */
 
-#include <stdbool.h>
 #include <stddef.h>
 
 #include "frontend/vm/life/life-cycle.h"

@@ -17,7 +17,6 @@
  * Trust: the hypervisor and other devices change the log at any time. */
 
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 struct guest_memory;

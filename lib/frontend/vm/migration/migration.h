@@ -20,7 +20,6 @@
  *
  * Trust: an image is as untrusted as the guest. */
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

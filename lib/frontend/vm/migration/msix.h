@@ -16,7 +16,6 @@
  *
  * Thread-safety: the device's thread. */
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "frontend/vm/migration/migration.h"

@@ -20,7 +20,6 @@
  *
  * Trust: the answers may be anything. */
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

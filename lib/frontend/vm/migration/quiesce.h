@@ -22,7 +22,6 @@
  * Thread-safety: the device's thread, but for quiesce_handle_answer(). */
 
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "frontend/vm/migration/refusal.h"

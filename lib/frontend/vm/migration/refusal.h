@@ -12,8 +12,6 @@
  *
  * Thread-safety: no state. */
 
-#include <stdbool.h>
-
 enum refusal {
     REFUSAL_NONE,
     REFUSAL_PENDING,            /* The agent has yet to answer (quiesce.h). */

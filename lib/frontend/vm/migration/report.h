@@ -11,8 +11,6 @@
  *
  * Thread-safety: the device's thread. */
 
-#include <stdbool.h>
-
 #include "frontend/vm/migration/refusal.h"
 
 struct vm_device;

@@ -20,7 +20,6 @@
  *
  * Thread-safety: the device's thread. */
 
-#include <stdbool.h>
 #include <stdint.h>
 
 /* All zeros is a throttle that is off. */

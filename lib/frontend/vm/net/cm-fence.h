@@ -27,7 +27,6 @@
  *
  * Thread-safety: none. */
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/list.h"

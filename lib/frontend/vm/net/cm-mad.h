@@ -18,7 +18,6 @@
  *
  * Trust: decoding accepts any bytes, and limits each field to its width. */
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -16,7 +16,7 @@
 
 #include "frontend/vm/net/cm-proxy-private.h"
 
-_Static_assert(CM_PROXY_MAD_SIZE == CM_MAD_SIZE, "one size");
+static_assert(CM_PROXY_MAD_SIZE == CM_MAD_SIZE, "one size");
 
 #define ANSWER_TICKS 15         /* For the guest's answer to a MAD. */
 #define CLOSED_TICKS 8          /* A closed connection answers repeats. */

@@ -32,7 +32,6 @@
  * Trust: MADs are the guest's and messages the peer's.  Both are private
  * copies with unchecked contents. */
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define CM_PROXY_MAD_SIZE 256

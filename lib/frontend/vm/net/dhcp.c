@@ -72,7 +72,7 @@ enum dhcp_option {
     OPTION_END = 255,
 };
 
-_Static_assert(SOLICIT_MAX_ANSWER <= DHCP_MAX_ANSWER, "dhcp_answer_arp()");
+static_assert(SOLICIT_MAX_ANSWER <= DHCP_MAX_ANSWER, "dhcp_answer_arp()");
 
 /* Reads a big-endian number of 'size' bytes. */
 static uint32_t

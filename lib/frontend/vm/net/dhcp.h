@@ -19,7 +19,6 @@
  *
  * Trust: a frame may hold any bytes, but must not change during a call. */
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

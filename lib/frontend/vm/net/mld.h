@@ -19,7 +19,6 @@
  *
  * Source: RFC 2710 (version 1) and RFC 3810 (version 2). */
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -19,7 +19,6 @@
  * Trust: any host of the VLAN may ask, so the rate of answers is bounded.  The
  * guest hears only of admitted endpoints. */
 
-#include <stdbool.h>
 #include <stdint.h>
 
 struct mld_query;

@@ -21,7 +21,7 @@
 #define NIC_MAX_QUESTIONS 256
 #define NIC_N_VLANS 4096
 
-_Static_assert(SOLICIT_MAX_ANSWER <= NIC_MAX_ANSWER, "output");
+static_assert(SOLICIT_MAX_ANSWER <= NIC_MAX_ANSWER, "output");
 
 struct nic_question {
     bool open;                  /* Waits for the agent's answer. */

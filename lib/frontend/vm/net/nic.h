@@ -19,7 +19,6 @@
  *
  * Trust: frames are the guest's, their framing is QEMU's. */
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

@@ -12,8 +12,8 @@
 
 #define VMXNET3_MAX_MTU 9000
 
-_Static_assert(DHCP_MAX_ANSWER <= NIC_MAX_ANSWER, "vm_dhcp_serve()");
-_Static_assert(DHCP_MAX_ROUTES == PORT_VM_MAX_ROUTES, "VM_ROUTES");
+static_assert(DHCP_MAX_ANSWER <= NIC_MAX_ANSWER, "vm_dhcp_serve()");
+static_assert(DHCP_MAX_ROUTES == PORT_VM_MAX_ROUTES, "VM_ROUTES");
 
 /* The core's callback for VM_DHCP. */
 void

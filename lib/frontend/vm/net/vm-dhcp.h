@@ -15,7 +15,6 @@
  *
  * Trust: frames are the guest's. */
 
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 

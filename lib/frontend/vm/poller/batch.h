@@ -14,7 +14,6 @@
  *
  * Place: poller-cqs.c has one for each CQ.  This module reads no clock. */
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #define BATCH_MAX 8

@@ -28,7 +28,6 @@
  *
  * Place: poller.c gives the times.  This module reads no clock. */
 
-#include <stdbool.h>
 #include <stdint.h>
 
 #include "base/clock.h"

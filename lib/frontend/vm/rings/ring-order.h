@@ -16,7 +16,6 @@
  * address of a struct abi_indices, and 'tail' chooses its member. */
 
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stdint.h>
 
 #ifdef __SANITIZE_THREAD__

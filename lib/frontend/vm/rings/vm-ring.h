@@ -19,7 +19,6 @@
  * copies an entry before it looks into it. */
 
 #include <stdatomic.h>
-#include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
