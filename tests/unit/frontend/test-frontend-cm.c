@@ -142,7 +142,7 @@ make_msg(enum cm_msg_kind kind, uint32_t number)
                           .private_data = "hi" };
     struct port_msg_cm in = { .own_gid = { 0xfe, 0x80, [15] = 1 },
                               .peer_gid = { 0xfe, 0x80, [15] = 2 },
-                              .peer = "the other one...",
+                              .peer = "the other one",
                               .size = sizeof msg };
 
     memcpy(in.data, &msg, sizeof msg);
