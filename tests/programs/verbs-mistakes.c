@@ -168,7 +168,9 @@ static void
 await_words(const char *words)
 {
     for (int i = 0; !strstr(read_log(), words); i++) {
-        tour_check(i < 3000, words, __FILE__, __LINE__);
+        if (i >= 3000) {
+            tour_fail(words, __FILE__, __LINE__);
+        }
         usleep(10000);
     }
 }

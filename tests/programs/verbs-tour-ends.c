@@ -13,14 +13,11 @@
 
 struct end a, b;
 
-void
-tour_check(bool ok, const char *what, const char *file, int line)
+_Noreturn void
+tour_fail(const char *what, const char *file, int line)
 {
-    if (!ok) {
-        fprintf(stderr, "%s:%d: not so: %s (errno %d)\n", file, line, what,
-                errno);
-        exit(1);
-    }
+    fprintf(stderr, "%s:%d: not so: %s (errno %d)\n", file, line, what, errno);
+    exit(1);
 }
 
 void

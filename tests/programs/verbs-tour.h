@@ -30,8 +30,9 @@ struct end {
 
 extern struct end a, b;
 
-#define CHECK(CONDITION) tour_check(CONDITION, #CONDITION, __FILE__, __LINE__)
-void tour_check(bool ok, const char *what, const char *file, int line);
+#define CHECK(CONDITION) \
+    ((CONDITION) ? (void) 0 : tour_fail(#CONDITION, __FILE__, __LINE__))
+_Noreturn void tour_fail(const char *what, const char *file, int line);
 
 void open_end(struct end *end, struct ibv_device *device);
 void close_end(struct end *end);

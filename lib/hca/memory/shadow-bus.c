@@ -278,6 +278,7 @@ next_hold(struct shadow_bus *bus, struct list *views)
         if (list_is_empty(&view->holds)) {
             unlist(view, &bus->ended);
         } else {
+            /* NOLINTNEXTLINE(*NullPointerArithm): a list has no NULL. */
             hold = LIST_ELEMENT(view->holds.next, struct shadow_hold, node);
         }
     }

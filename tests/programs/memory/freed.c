@@ -472,7 +472,7 @@ show(void)
         must_register(get_sealed(), SIZE, ALL_RIGHTS),
     };
 
-    /* NOLINTNEXTLINE(cert-env33-c): the test gives the command. */
+    /* NOLINTNEXTLINE(bugprone-command-processor): it is the test's. */
     CHECK(!system("eval \"$MEMORY_CASES_SHOW\""));
     for (size_t i = 0; i < 3; i++) {
         CHECK(!ibv_dereg_mr(mrs[i]));

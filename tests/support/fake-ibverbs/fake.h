@@ -325,7 +325,7 @@ int fake_post_srq_recv(struct ibv_srq *, struct ibv_recv_wr *,
                        struct ibv_recv_wr **);
 struct ibv_mw *fake_alloc_mw(struct ibv_pd *, enum ibv_mw_type);
 int fake_dealloc_mw(struct ibv_mw *);
-bool fake_mw_uses(const void *pd_mr_or_qp);
+bool fake_mw_uses(const void *object);     /* A PD, a region or a QP. */
 int fake_mw_bind(struct fake_qp *, const struct fake_wr *);
 bool fake_mw_invalidate(const struct fake_qp *, uint32_t key);
 uint8_t *fake_mw_find(const struct fake_qp *, uint32_t key, uint64_t addr,
