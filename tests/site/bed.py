@@ -20,7 +20,7 @@ from ends import PROGRAMS, RC, End, Pair, UsesArray
 from large_guest import GIB, LargeGuest
 from played_qemu import Mover
 from played_vm import Vm
-from prometheus import FIRST_MINUTES, LONGEST_WAIT_MINUTES, Prometheus
+from prometheus import FIRST_MINUTES, LONGEST_WAIT_MINUTES, Prometheus, find
 from sample_guest import ADDRESS, MAC
 
 SANDBOX = Path(os.environ['PVRDMA_SANDBOX'])
@@ -220,8 +220,13 @@ class Site:
         return said
 
     def pass_minutes(self, n, hosts=None):
+        """The second that an agent takes to find another server must not
+        stand for minutes."""
         if self.prometheus:
-            self.prometheus.scrape(n, hosts or self.hosts)
+            hosts = hosts or self.hosts
+            wait_for('the agents to have a server', lambda: n == 1 or all(
+                all(find(host, 'database_connected')) for host in hosts))
+            self.prometheus.scrape(n, hosts)
 
     @contextlib.contextmanager
     def without_alerts(self):
