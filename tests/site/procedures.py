@@ -304,7 +304,8 @@ def maintenance(site):
     sh('h1', 'pvrdma-cluster stop')
     site.check_traffic()
     site.pass_minutes(LONGEST_WAIT_MINUTES)
-    assert 'FAIL' in on('h2', 'pvrdma-ctl', 'doctor', check=False)
+    said = on('h2', 'pvrdma-ctl', 'doctor', check=False)
+    assert 'is drained, and does not answer' in said, said
     enable(site, 'h1')
     versions.start('h1', AGENT, NEW)
     ctl('sync')

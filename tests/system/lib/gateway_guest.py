@@ -35,6 +35,10 @@ class GatewayGuest(migration.Traveller):
     def doctor(self):
         return on(self.host(), 'pvrdma-ctl', 'doctor', self.port, check=False)
 
+    def await_agent(self):
+        """A device that has yet to find a new agent refuses to migrate."""
+        wait_for("the device's session", lambda: self.metric('sessions'))
+
     def metric(self, name):
         return float(re.search(
             rf'^pvrdma_port_{name}{{.*port="{self.port}"}} (.*)',

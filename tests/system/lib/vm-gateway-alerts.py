@@ -199,6 +199,7 @@ def test_lost():
         ctl('--wait=hosts sync')
         restart('h1', 'ovs-pvrdmad')
         wait_paths(guest, 0)
+        guest.await_agent()
         guest.qemu.move()
         wait_paths(guest, 0)
         wait_status(1, f'{guest.port} on h2: the path', host='h1')

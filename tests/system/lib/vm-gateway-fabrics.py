@@ -234,6 +234,7 @@ def test_dead_path():
             if restarts:
                 restart('h1', 'ovs-pvrdmad')
                 ctl('--wait=hosts sync')
+                guest.await_agent()
             with guest.qemu.moving():
                 os.kill(pid, signal.SIGKILL)
                 wait_for('the end', lambda: restarts
