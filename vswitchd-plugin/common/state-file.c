@@ -68,13 +68,17 @@ char *
 state_file_encode(const struct json *json)
 {
     char *object = json_to_string(json, JSSF_SORT);
-    char *body = xasprintf("%s\n", object);
-    char *header = make_header(body, strlen(body));
-    char *text = xasprintf("%s%s", header, body);
+    size_t size = strlen(object) + 1;
+    char *text = xmalloc(HEADER_SIZE + size + 1);
+    char *body = text + HEADER_SIZE;
 
-    free(header);
-    free(body);
+    /* printf() would take longer than making the JSON. */
+    memcpy(stpcpy(body, object), "\n", 2);
     free(object);
+
+    char *header = make_header(body, size);
+    memcpy(text, header, HEADER_SIZE);
+    free(header);
     return text;
 }
 

@@ -182,6 +182,11 @@ def count_checks(words):
 def test_work():
     ctl("--wait=hosts switch-add big -- switch-add-host big h1 h2 " + " ".join(
         f"-- port-add big p{i} host=h1 ip=10.1.0.{i}" for i in range(1, 201)))
+    # The switch writes to each new Interface, which is a change too.
+    on("h1", "ovs-vsctl", "--timeout=60", *" ".join(
+        f"-- wait-until Interface p{i} admin_state=up mac_in_use!=[]"
+        for i in range(1, 201)).split())
+    ctl("sync")
     ctl("sync")
     for words in ("port-add big here host=h1", "port-add big there host=h2",
                   "portgroup-add big g -- port-set big here portgroup=g",
