@@ -373,8 +373,8 @@ get_gid_entry(struct ibv_context *context, uint32_t port_num, uint32_t index,
     all.gid_index = index;
     all.port_num = FE_PORT_NUM;
     all.gid_type = gid.type ? IBV_GID_TYPE_ROCE_V2 : IBV_GID_TYPE_ROCE_V1;
-    all.ndev_ifindex = gid_table_find_interface(
-        &attr, fe_resolve_gid(context, index, &attr), interface);
+    index = fe_resolve_gid(context, index, &attr);
+    all.ndev_ifindex = gid_table_find_interface(&attr, index, interface);
     copy_sized(entry, size, &all, sizeof all);
     return 0;
 }
