@@ -28,6 +28,11 @@
 /* Lanes of a CQ that are looked at for each completion from its ring. */
 #define LEAVE_MAX_LANES 16
 
+/* After a completion, so many polls of a CQ look only at its recent lanes and
+ * at the next few.  They last until the acknowledgement is due. */
+#define BRIEF_POLLS (2 * LANE_LOOK_EVERY)
+#define BRIEF_LANES 8
+
 /* Full batches that a pass takes from a stream.  What is answered together
  * costs one system call. */
 #define PASS_BATCHES 4
@@ -279,8 +284,67 @@ should_ask(const struct device *device)
     return self.device != device || clock_now_ns() >= self.ask_ns;
 }
 
+/* What a poll of a CQ with several lanes has so far. */
+struct walk {
+    const struct cq_lanes *lanes;
+    uint32_t n_lanes;
+    bool has_streams;
+    bool has_asked;             /* As for lane_needs_visit(). */
+    int got;
+};
+
+/* Serves the lane with the index 'at'.  'wc' has room for 'n' in all. */
+static PV_INLINE void
+walk_to(struct cq *cq, int n, struct wc *wc, struct walk *w, uint32_t at,
+        bool pauses)
+{
+    struct lane *lane = atomic_load_explicit(&w->lanes->entries[at].lane,
+                                             memory_order_acquire);
+    int before = w->got;
+
+    if (w->has_streams && is_for_events(cq, lane)) {
+        return;
+    }
+    uint32_t polls = lane_count_polls(lane, 1);
+    lane_be_patient(lane);
+    bool has_message = w->has_streams ? lane_needs_visit(lane, &w->has_asked)
+                                      : lane_has_message(lane);
+    if (has_message && try_ring(lane)) {
+        w->got += lane_poll(cq, n - before, wc + before, lane);
+        if (w->got || !lane_has_message(lane)) {
+            waiter_stop(&self.waiter);
+        }
+    } else if (has_message || !(polls % LANE_LOOK_EVERY)) {
+        w->got += visit_lane(cq, n - before, wc + before, lane);
+    } else {
+        if (pauses) {
+            lane_pause(lane);
+        }
+        return;
+    }
+    if (PV_UNLIKELY(w->n_lanes > BRIEF_LANES) && w->got > before) {
+        atomic_store_explicit(&cq->recent[at % CQ_N_RECENT], at + 1,
+                              memory_order_relaxed);
+        atomic_store_explicit(&cq->n_brief, BRIEF_POLLS, memory_order_relaxed);
+    }
+}
+
+/* Returns true if this poll may leave lanes out.  An event loop's may not,
+ * since it sleeps when it finds nothing. */
+static bool
+take_brief_poll(struct cq *cq)
+{
+    uint32_t n = atomic_load_explicit(&cq->n_brief, memory_order_relaxed);
+
+    if (!n || atomic_load_explicit(&cq->was_armed, memory_order_relaxed)) {
+        return false;
+    }
+    atomic_store_explicit(&cq->n_brief, n - 1, memory_order_relaxed);
+    return true;
+}
+
 /* Serves the lanes of 'cq' until 'n' completions of it are in 'wc'.  Returns
- * how many are. */
+ * how many are.  The recent lanes come last, so that they starve no other. */
 static PV_NOINLINE int
 serve_lanes(struct cq *cq, int n, struct wc *wc)
 {
@@ -289,31 +353,23 @@ serve_lanes(struct cq *cq, int n, struct wc *wc)
     uint32_t first = atomic_load_explicit(&cq->first, memory_order_relaxed);
     bool has_streams = atomic_load_explicit(&cq->device->streams.n_streams,
                                             memory_order_relaxed);
-    bool asks = has_streams && should_ask(cq->device), has_asked = !asks;
+    bool asks = has_streams && should_ask(cq->device);
+    bool is_brief = PV_UNLIKELY(n_lanes > BRIEF_LANES) && take_brief_poll(cq);
+    struct walk w = { lanes, n_lanes, has_streams, .has_asked = !asks };
     uint32_t i = 0;
-    int got = 0;
 
-    for (; i < n_lanes && got < n; i++) {
+    for (uint32_t end = is_brief ? BRIEF_LANES : n_lanes;
+         i < end && w.got < n; i++) {
         uint32_t at = first + i;
-        at = at < n_lanes ? at : at % n_lanes;
-        struct lane *lane = atomic_load_explicit(&lanes->entries[at].lane,
-                                                 memory_order_acquire);
-        if (has_streams && is_for_events(cq, lane)) {
-            continue;
-        }
-        uint32_t polls = lane_count_polls(lane, 1);
-        lane_be_patient(lane);
-        bool has_message = has_streams ? lane_needs_visit(lane, &has_asked)
-                                       : lane_has_message(lane);
-        if (has_message && try_ring(lane)) {
-            got += lane_poll(cq, n - got, wc + got, lane);
-            if (got || !lane_has_message(lane)) {
-                waiter_stop(&self.waiter);
-            }
-        } else if (has_message || !(polls % LANE_LOOK_EVERY)) {
-            got += visit_lane(cq, n - got, wc + got, lane);
-        } else if (!i) {
-            lane_pause(lane);
+
+        walk_to(cq, n, wc, &w, at < n_lanes ? at : at % n_lanes, !i);
+    }
+    for (size_t j = 0; is_brief && j < CQ_N_RECENT && w.got < n; j++) {
+        uint32_t at = atomic_load_explicit(&cq->recent[j],
+                                           memory_order_relaxed) - 1;
+
+        if (at < n_lanes) {
+            walk_to(cq, n, wc, &w, at, false);
         }
     }
     if (PV_UNLIKELY(n_lanes > 1 && i < n_lanes)) {
@@ -321,15 +377,15 @@ serve_lanes(struct cq *cq, int n, struct wc *wc)
         atomic_store_explicit(&cq->first, (first + i) % n_lanes,
                               memory_order_relaxed);
     }
-    atomic_store_explicit(&cq->was_full, got == n, memory_order_relaxed);
-    if (asks && has_asked) {
+    atomic_store_explicit(&cq->was_full, w.got == n, memory_order_relaxed);
+    if (asks && w.has_asked) {
         self.device = cq->device;
         self.ask_ns = clock_now_ns() + ASK_EVERY_NS;
     }
-    if (!got && n_lanes && cq_is_empty(cq)) {
+    if (!w.got && n_lanes && !is_brief && cq_is_empty(cq)) {
         note_empty_poll(cq);
     }
-    return after_visit(cq, n, wc, got);
+    return after_visit(cq, n, wc, w.got);
 }
 
 /* The end of lane_poll(), with 'got' completions in 'wc', or -1 if the message

@@ -80,6 +80,8 @@ struct cq_lanes {
     } entries[];
 };
 
+#define CQ_N_RECENT 4
+
 enum cq_armed { CQ_ARMED_NOT, CQ_ARMED_SOLICITED, CQ_ARMED_ALL };
 
 /* Why completions of a CQ may not go straight into a poller's array. */
@@ -129,6 +131,8 @@ struct cq {
     _Atomic bool was_armed;     /* Those are fewer than LANE_LOOK_EVERY. */
     _Atomic bool was_full;      /* For a poller's 'is_behind'. */
     _Atomic uint32_t first;     /* Which lane the next poll begins with. */
+    _Atomic uint32_t n_brief;   /* Polls that may leave lanes out. */
+    _Atomic uint32_t recent[CQ_N_RECENT];       /* 1 + a lane's index, or 0. */
 
     /* For cq_arm(); guarded by 'lock'. */
     uint32_t solicited_head;    /* 'head' after the last solicited entry. */
