@@ -271,6 +271,8 @@ libpvrdma_agent_a_SOURCES = \
 	vswitchd-plugin/agent/gateway/handover-plan.h \
 	vswitchd-plugin/agent/gateway/handover.c \
 	vswitchd-plugin/agent/gateway/handover.h \
+	vswitchd-plugin/agent/gateway/path-checks.c \
+	vswitchd-plugin/agent/gateway/path-checks.h \
 	vswitchd-plugin/agent/gateway/vm-paths.c \
 	vswitchd-plugin/agent/gateway/vm-paths.h \
 	vswitchd-plugin/agent/handlers.c \

@@ -183,10 +183,19 @@ def test_lost():
         wait_paths(guest)
         server.scrape(10)
         server.expect()
+        assert 'is lost' not in appctl('pvrdma/history')
+
+        # A guest that gives up on a silent array does not ask again.
+        guest.run(CONNECT)
+        wait_paths(guest, 1)
+        with stopped(array.process.pid):
+            guest.run('disconnect')
+            wait_paths(guest, 0)
 
         guest.run(CONNECT)
+        wait_paths(guest, 1)
         array.kill()
-        retry_until_lost(guest)
+        wait_paths(guest, 0)
         done = attempt('pvrdma-ctl', 'doctor', guest.port, host='h1')
         assert done.returncode and f'path to the array {ARRAY}' in done.stdout
         assert f'array {ARRAY}: lost' in appctl('pvrdma/show', guest.port)
@@ -216,7 +225,7 @@ def test_lost():
         server.expect()
 
         array.kill()
-        retry_until_lost(guest)
+        retry_until_lost(guest)     # By the gateway of its last host.
         ctl(f'--wait=hosts --end-traffic native-del dvs0 {ARRAY}')
         wait_paths(guest)
         ctl(f'--wait=hosts native-add dvs0 {ARRAY} protocol=nvme')

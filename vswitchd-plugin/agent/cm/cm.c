@@ -18,6 +18,7 @@
 #include "agent/cm/cm-private.h"
 #include "agent/gateway/gateways.h"
 #include "agent/gateway/handover.h"
+#include "agent/gateway/path-checks.h"
 #include "agent/gateway/vm-paths.h"
 #include "agent/path/path.h"
 #include "agent/peer/far-forms.h"
@@ -883,6 +884,7 @@ cm_run(void)
         retry(OWN_HOST);
     }
     handover_run();
+    path_checks_run();
     vm_paths_run();
     if (time_msec() >= due) {
         retry(NULL);
@@ -899,6 +901,7 @@ cm_wait(void)
     cm_native_wait();
     gateways_wait();
     handover_wait();
+    path_checks_wait();
     vm_paths_wait();
     if (due != LLONG_MAX) {
         poll_timer_wait_until(due);

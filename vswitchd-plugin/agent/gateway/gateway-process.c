@@ -268,3 +268,15 @@ gateway_process_uninit(struct gateway_process *p)
     free(p->failure);
     free(p->path);
 }
+
+bool
+gateway_process_has_route(const struct gateway_process *p,
+                          const uint8_t array[16])
+{
+    for (uint32_t i = 0; p->config && i < p->config->n_routes; i++) {
+        if (!memcmp(p->config->routes[i].array, array, 16)) {
+            return true;
+        }
+    }
+    return false;
+}

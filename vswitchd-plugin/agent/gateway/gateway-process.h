@@ -49,5 +49,7 @@ void gateway_process_start(struct gateway_process *, const char *vm);
 void gateway_process_adopt(struct gateway_process *);
 void gateway_process_configure(struct gateway_process *,
                                const struct gateway_config *);
+bool gateway_process_has_route(const struct gateway_process *,
+                               const uint8_t array[16]);
 
 #endif /* agent/gateway/gateway-process.h */

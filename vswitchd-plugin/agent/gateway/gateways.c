@@ -720,18 +720,25 @@ gateways_ask(const struct port *vm, const uint8_t array[16])
     return g->process.status->listens ? g->port->id.gids[0] : NULL;
 }
 
-/* As gateways_ask(), but returns the gateway.  That gets 'probe' unless it has
- * one, until gateways_end_probe(). */
-const struct gateway *
-gateways_probe(const struct port *vm, const struct gateway_probe *probe)
+/* 'g' gets 'probe' unless it has one, until gateways_end_probe(). */
+void
+gateways_begin_probe(const struct gateway *g,
+                     const struct gateway_probe *probe)
 {
-    struct gateway *g = ask(vm, probe->array);
-
     if (!g->probe.serial) {
-        g->probe = *probe;
+        CONST_CAST(struct gateway *, g)->probe = *probe;
         run_soon();
         poll_immediate_wake();
     }
+}
+
+/* As gateways_ask(), but begins 'probe' and returns the gateway. */
+const struct gateway *
+gateways_probe(const struct port *vm, const struct gateway_probe *probe)
+{
+    const struct gateway *g = ask(vm, probe->array);
+
+    gateways_begin_probe(g, probe);
     return g;
 }
 

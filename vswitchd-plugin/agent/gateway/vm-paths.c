@@ -124,6 +124,17 @@ announce(const struct port *vm, const char *array, const char *news)
     poll_immediate_wake();
 }
 
+void
+vm_paths_lose(struct port *vm, const uint8_t array[16])
+{
+    char text[INET6_ADDRSTRLEN];
+
+    format_gid(array, text);
+    if (sset_add(&vm->lost_arrays, text)) {
+        announce(vm, text, "is lost");
+    }
+}
+
 static bool
 is_answered(const struct port *vm, const struct request *r)
 {
@@ -160,10 +171,8 @@ vm_paths_note_request(const struct port *vm, const uint8_t array[16],
     struct request *old = shash_find_data(&requests, key);
     if (old) {
         old->is_io = old->is_io || is_io;
-        if (attempt != old->attempt && new.at >= old->at + MIN_RETRY_MS
-            && sset_add(&CONST_CAST(struct port *, vm)->lost_arrays,
-                        new.array)) {
-            announce(vm, new.array, "is lost");
+        if (attempt != old->attempt && new.at >= old->at + MIN_RETRY_MS) {
+            vm_paths_lose(CONST_CAST(struct port *, vm), array);
         }
     } else if (!is_answered(vm, &new)) {
         new.port = xstrdup(vm->name);
@@ -184,6 +193,16 @@ has_stopped(const struct port *vm)
         }
     }
     return !vm_session_is_awaited(vm) && !registry_is_resuming();
+}
+
+/* Does 'vm' run on this host, without a live path to 'array' from here? */
+bool
+vm_paths_lacks(const struct port *vm, const uint8_t array[16])
+{
+    struct request any = { .is_io = true };
+
+    format_gid(array, any.array);
+    return vm->path.up && !has_stopped(vm) && !is_answered(vm, &any);
 }
 
 static bool

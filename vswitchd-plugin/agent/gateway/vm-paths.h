@@ -10,11 +10,10 @@
  * Here a path is an array's address.  It is live while a gateway of any host
  * has an I/O queue to it.
  *
- * The end of a queue does not tell a fault from the guest's wish: Linux also
- * disconnects after a time-out.  But after a fault it connects again.  So a
- * path is lost when the guest repeats a request that has led to no live queue.
- * Linux gives up after ten minutes.  The path stays lost until it is live, the
- * VM stops, or the address is no array's any more.
+ * A path is lost when it fails the check of path-checks.h, or when the guest
+ * repeats a request that has led to no live queue.  Linux gives up after ten
+ * minutes.  The path stays lost until it is live, the VM stops, or the address
+ * is no array's any more.
  *
  * The lost paths are in the port's binding.  The next agent reads them there,
  * and so does a host that the VM may move to.
@@ -33,6 +32,8 @@ struct sset;
 
 void vm_paths_note_request(const struct port *vm, const uint8_t array[16],
                            bool is_io, uint32_t attempt);
+bool vm_paths_lacks(const struct port *vm, const uint8_t array[16]);
+void vm_paths_lose(struct port *vm, const uint8_t array[16]);
 void vm_paths_run(void);
 void vm_paths_wait(void);
 void vm_paths_read(const struct replica *, const struct scope *);

@@ -37,17 +37,6 @@ get_row(const struct gateway *g, const uint8_t array[16])
     return row;
 }
 
-static bool
-has_route(const struct gateway_config *config, const uint8_t array[16])
-{
-    for (uint32_t i = 0; config && i < config->n_routes; i++) {
-        if (!memcmp(config->routes[i].array, array, 16)) {
-            return true;
-        }
-    }
-    return false;
-}
-
 static void
 add_gateway(struct gateway *g)
 {
@@ -56,7 +45,7 @@ add_gateway(struct gateway *g)
     for (uint32_t i = 0; i < p->status->n_accounts; i++) {
         const struct gateway_account *account = &p->status->accounts[i];
 
-        if (has_route(p->config, account->array)) {
+        if (gateway_process_has_route(p, account->array)) {
             gateway_work_add(&get_row(g, account->array)->total,
                              &account->total, &p->counted[i]);
             p->counted[i] = account->total;
@@ -65,7 +54,7 @@ add_gateway(struct gateway *g)
     for (uint32_t i = 0; i < p->status->n_links; i++) {
         const struct gateway_link *link = &p->status->links[i];
 
-        if (link->queue && has_route(p->config, link->route.array)) {
+        if (link->queue && gateway_process_has_route(p, link->route.array)) {
             struct array_work *row = get_row(g, link->route.array);
 
             row->oldest_s = MAX(row->oldest_s, link->oldest_s);
