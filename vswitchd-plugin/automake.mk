@@ -323,6 +323,8 @@ libpvrdma_agent_a_SOURCES = \
 	vswitchd-plugin/agent/peer/tunnel-socket.h \
 	vswitchd-plugin/agent/peer/tunnel.c \
 	vswitchd-plugin/agent/peer/tunnel.h \
+	vswitchd-plugin/agent/port/active-ports.c \
+	vswitchd-plugin/agent/port/active-ports.h \
 	vswitchd-plugin/agent/port/backlog.c \
 	vswitchd-plugin/agent/port/backlog.h \
 	vswitchd-plugin/agent/port/counters-page.c \
@@ -476,14 +478,14 @@ libpvrdma_agent_a_SOURCES = \
 	vswitchd-plugin/agent/util/history.h \
 	vswitchd-plugin/agent/util/memfd.c \
 	vswitchd-plugin/agent/util/memfd.h \
-	vswitchd-plugin/agent/util/port-map.c \
-	vswitchd-plugin/agent/util/port-map.h \
-	vswitchd-plugin/agent/util/scope.c \
-	vswitchd-plugin/agent/util/scope.h \
 	vswitchd-plugin/agent/util/parking.c \
 	vswitchd-plugin/agent/util/parking.h \
+	vswitchd-plugin/agent/util/port-map.c \
+	vswitchd-plugin/agent/util/port-map.h \
 	vswitchd-plugin/agent/util/programs.c \
 	vswitchd-plugin/agent/util/programs.h \
+	vswitchd-plugin/agent/util/scope.c \
+	vswitchd-plugin/agent/util/scope.h \
 	vswitchd-plugin/agent/util/ticket.c \
 	vswitchd-plugin/agent/util/ticket.h \
 	vswitchd-plugin/common/stall-guard.c \

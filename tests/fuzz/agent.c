@@ -20,6 +20,7 @@
 #include "agent/far.h"
 #include "agent/observers.h"
 #include "agent/peer/peer-dial.h"
+#include "agent/port/active-ports.h"
 #include "agent/port/registry.h"
 #include "agent/port/session.h"
 #include "agent/uplink/uplinks.h"
@@ -182,6 +183,7 @@ fuzz_agent_run_once(void)
     session_reap();
     floods_run();
     connect_run();
+    active_ports_prune();
 }
 
 /* Checks that the agent, whose guests are gone, has released all that they

@@ -38,6 +38,7 @@
 #include "agent/gateway/handover.h"
 #include "agent/observers.h"
 #include "agent/peer/ipsec.h"
+#include "agent/port/active-ports.h"
 #include "agent/port/mobility.h"
 #include "agent/port/port-socket.h"
 #include "agent/port/registry.h"
@@ -485,6 +486,7 @@ run_once(struct ovs_view *view, struct host_config *hc)
     array_work_run();
     vm_health_run();
     state_writer_run();
+    active_ports_prune();
 }
 
 static void

@@ -168,10 +168,11 @@ def test_same():
             followed, fresh, "followed", "fresh", n=8, lineterm=""))
 
 
-def count_checks(words):
-    """How many ports h1 looks at for a command."""
+def count_looks(words):
+    """How often h1 looks at a port for a command, in checks and in rounds."""
     def read():
-        return int(agent("coverage/read-counter", "registry_port_checked"))
+        return sum(int(agent("coverage/read-counter", name)) for name
+                   in ("registry_port_checked", "active_port_rounds"))
 
     before = read()
     ctl("--wait=hosts " + words)
@@ -194,8 +195,8 @@ def test_work():
                   "switch-add small -- switch-add-host small h1 h2",
                   "port-add small other host=h1", "host-drain h3",
                   "set Host h2 external_ids:rack=4"):
-        assert count_checks(words) < 20, words
-    assert count_checks("switch-set big path=tcp") >= 200
+        assert count_looks(words) < 40, words
+    assert count_looks("switch-set big path=tcp") >= 400
 
 
 if __name__ == "__main__":

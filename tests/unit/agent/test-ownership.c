@@ -196,12 +196,6 @@ registry_refresh_port_soon(const char *name OVS_UNUSED)
 {
 }
 
-const struct hmap *
-registry_get_ports(void)
-{
-    OVS_NOT_REACHED();
-}
-
 void
 remote_ports_get_hosts(const char *bridge OVS_UNUSED, uint16_t vlan OVS_UNUSED,
                        struct sset *names OVS_UNUSED)

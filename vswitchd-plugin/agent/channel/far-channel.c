@@ -22,6 +22,7 @@
 #include "agent/peer/data-paths.h"
 #include "agent/peer/far-json.h"
 #include "agent/peer/peers.h"
+#include "agent/port/active-ports.h"
 #include "agent/port/registry.h"
 #include "agent/port/session.h"
 #include "openvswitch/vlog.h"
@@ -533,7 +534,7 @@ far_find_session(const uint8_t id[TICKET_ID_SIZE])
 {
     const struct port *port;
 
-    REGISTRY_FOR_EACH_PORT (port) {
+    ACTIVE_PORT_FOR_EACH (port) {
         struct session *s;
 
         LIST_FOR_EACH (s, node, &port->sessions) {

@@ -59,22 +59,10 @@ far_held_find_port(const char *bridge, const char *from,
                    const uint8_t gid[16])
 {
     const struct remote_port *remote = remote_port_lookup(bridge, from);
-    struct port *port, *best = NULL;
-    int best_score = -1;
+    const struct path_port *own = path_view_find_own(
+        registry_get_view(), bridge, remote ? remote->path.vlan : -1, gid);
 
-    REGISTRY_FOR_EACH_PORT (port) {
-        int score = (2 * (remote && port->vlan == remote->path.vlan)
-                     + port->path.up);
-
-        for (size_t i = 0; i < port->id.n_gids; i++) {
-            if (score > best_score && !strcmp(port->bridge, bridge)
-                && !memcmp(port->id.gids[i], gid, 16)) {
-                best_score = score;
-                best = port;
-            }
-        }
-    }
-    return best;
+    return own ? registry_lookup(own->name) : NULL;
 }
 
 /* Is there a path for QPs of 'type' from our 'port' to what 'host' says that

@@ -11,7 +11,7 @@
 
 #include "agent/channel/channel-private.h"
 #include "agent/channel/far-hca.h"
-#include "agent/port/registry.h"
+#include "agent/port/active-ports.h"
 #include "agent/port/session.h"
 #include "agent/uplink/uplinks.h"
 #include "agent/util/history.h"
@@ -112,7 +112,7 @@ native_recheck(void)
 {
     const struct port *port;
 
-    REGISTRY_FOR_EACH_PORT (port) {
+    ACTIVE_PORT_FOR_EACH (port) {
         struct session *s;
 
         LIST_FOR_EACH (s, node, &port->sessions) {

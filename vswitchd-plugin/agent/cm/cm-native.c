@@ -15,6 +15,7 @@
 #include "agent/cluster/cluster.h"
 #include "agent/cm/bridge-link.h"
 #include "agent/cm/cm-private.h"
+#include "agent/port/active-ports.h"
 #include "agent/port/denials.h"
 #include "agent/port/registry.h"
 #include "agent/port/session.h"
@@ -683,7 +684,7 @@ cm_native_recheck(void)
     SHASH_FOR_EACH_SAFE (node, &bridges) {
         recheck_bridge(node->data);
     }
-    REGISTRY_FOR_EACH_PORT (port) {
+    ACTIVE_PORT_FOR_EACH (port) {
         if (port_is_native(port)) {
             FOR_EACH_CM_SESSION (s, port) {
                 resume_listening(s->cm);
@@ -727,7 +728,7 @@ cm_native_let_go(bool end_bridges)
     SHASH_FOR_EACH_SAFE (node, &bridges) {
         bridge_destroy(node->data, end_bridges);
     }
-    REGISTRY_FOR_EACH_PORT (port) {
+    ACTIVE_PORT_FOR_EACH (port) {
         FOR_EACH_CM_SESSION (s, port) {
             s->cm->bridged = false;
         }

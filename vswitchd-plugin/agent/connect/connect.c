@@ -20,6 +20,7 @@
 #include "agent/connect/wish-answer.h"
 #include "agent/connect/wish.h"
 #include "agent/peer/peers.h"
+#include "agent/port/active-ports.h"
 #include "agent/port/counters-page.h"
 #include "agent/port/registry.h"
 #include "agent/port/session.h"
@@ -506,7 +507,7 @@ recheck_wishes(bool only_no_room)
 {
     const struct port *port;
 
-    REGISTRY_FOR_EACH_PORT (port) {
+    ACTIVE_PORT_FOR_EACH (port) {
         struct session *s;
 
         LIST_FOR_EACH (s, node, &port->sessions) {

@@ -22,6 +22,7 @@
 #include "agent/peer/far-json.h"
 #include "agent/peer/far-share.h"
 #include "agent/peer/peers.h"
+#include "agent/port/active-ports.h"
 #include "agent/port/denials.h"
 #include "agent/port/registry.h"
 #include "agent/port/session.h"
@@ -896,7 +897,7 @@ far_wish_host_up(const char *host)
 {
     const struct port *port;
 
-    REGISTRY_FOR_EACH_PORT (port) {
+    ACTIVE_PORT_FOR_EACH (port) {
         struct session *s;
 
         LIST_FOR_EACH (s, node, &port->sessions) {

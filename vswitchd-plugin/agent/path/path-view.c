@@ -122,6 +122,29 @@ path_view_has_port(const struct path_view *view, const uint8_t gid[16],
     return false;
 }
 
+/* Returns the port of this host that has 'gid' on 'bridge', or NULL.  Among
+ * several it prefers one in 'vlan', which may be -1, and then one that is up.
+ */
+const struct path_port *
+path_view_find_own(const struct path_view *view, const char *bridge, int vlan,
+                   const uint8_t gid[16])
+{
+    const struct path_port *best = NULL;
+    const struct path_gid *g;
+    int best_score = -1;
+
+    HMAP_FOR_EACH_WITH_HASH (g, node, hash_bytes(gid, 16, 0), &view->gids) {
+        int score = 2 * (g->port->vlan == vlan) + g->port->up;
+
+        if (score > best_score && !path_is_far(g->port)
+            && !memcmp(g->raw, gid, 16) && !strcmp(g->port->bridge, bridge)) {
+            best_score = score;
+            best = g->port;
+        }
+    }
+    return best;
+}
+
 /* Calls 'visit' for the GID of each native endpoint, and 'with_ports' for
  * those of all ports. */
 void

@@ -202,6 +202,9 @@ void path_view_init(struct path_view *);
 void path_view_uninit(struct path_view *);
 void path_view_add(struct path_view *, const struct path_port *);
 void path_view_remove(struct path_view *, const char *name);
+const struct path_port *path_view_find_own(const struct path_view *,
+                                           const char *bridge, int vlan,
+                                           const uint8_t gid[16]);
 void path_view_add_native(struct path_view *, const struct path_native *);
 const struct path_native *path_view_find_native(const struct path_view *,
                                                 const char *bridge,

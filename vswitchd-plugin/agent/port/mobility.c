@@ -14,6 +14,7 @@
 #include "agent/cluster/logical-ports.h"
 #include "agent/cluster/remote-hosts.h"
 #include "agent/cluster/remote-ports.h"
+#include "agent/port/active-ports.h"
 #include "agent/port/registry.h"
 #include "agent/port/session.h"
 #include "agent/port/vm-session.h"
@@ -107,7 +108,7 @@ mobility_run(void)
 {
     struct port *port = NULL;
 
-    REGISTRY_FOR_EACH_PORT (port) {
+    ACTIVE_PORT_FOR_EACH (port) {
         if (derive_flags(port)) {
             registry_refresh_port_soon(port->name);
         }

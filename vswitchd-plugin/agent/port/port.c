@@ -17,6 +17,7 @@
 #include "agent/config/complaints.h"
 #include "agent/config/ovs-view.h"
 #include "agent/config/vm-user.h"
+#include "agent/port/active-ports.h"
 #include "agent/port/port-memory.h"
 #include "agent/port/port-socket.h"
 #include "agent/port/session.h"
@@ -143,6 +144,7 @@ port_destroy(struct port *port, bool remove_socket)
         return;
     }
     ovs_assert(!port->n_sessions);
+    active_ports_remove(port);
     close_socket(port);
     events_group_uninit(&port->calls_group);
     if (remove_socket && port->configured) {
@@ -210,6 +212,7 @@ set_socket_error(struct port *port, char *error)
     }
     free(port->socket_error);
     port->socket_error = error;
+    active_ports_add(port);
     return true;
 }
 
@@ -685,6 +688,7 @@ port_ready(struct event_source *source, uint32_t events OVS_UNUSED)
 {
     struct port *port = CONTAINER_OF(source, struct port, calls_group.source);
 
+    active_ports_add(port);     /* For a session, or for a pause. */
     if (may_call(port)) {
         events_group_run(&port->calls_group);
     } else {

@@ -81,6 +81,8 @@ struct port_health {
 
 struct port {
     struct hmap_node node;      /* In the registry, by name. */
+    struct ovs_list active_node;        /* In active-ports.h's list... */
+    bool is_active;                     /* ...if this is true. */
     char *name;                 /* Immutable. */
     char *gateway_for;          /* As in struct path_port.  Such a port has no
                                  * Interface. */

@@ -16,7 +16,9 @@
 #include "agent/cluster/logical-ports.h"
 #include "agent/cluster/remote-ports.h"
 #include "agent/config/ovs-view.h"
+#include "agent/config/vm-user.h"
 #include "agent/peer/peers.h"
+#include "agent/port/active-ports.h"
 #include "agent/port/down-list.h"
 #include "agent/port/gid-sharers.h"
 #include "agent/port/port-memory.h"
@@ -540,6 +542,7 @@ update_states(struct scope *scope, struct sset *changed)
         bool was_denied = port->denied;
 
         port->n_refreshes++;
+        active_ports_add(port);
         mobility_update(port, own_host.name);
         update_loss(port);
         bool limit_changed = port_update_state(port, &own_host);
@@ -758,10 +761,17 @@ registry_remove_gateway(struct port *port)
 void
 registry_run(void)
 {
+    static uid_t vm_user = VM_USER_NONE;
     struct scope scope = SCOPE_INITIALIZER(&scope, false);
     struct port *port;
 
-    HMAP_FOR_EACH (port, node, &ports) {
+    if (vm_user != vm_user_get()) {
+        vm_user = vm_user_get();
+        HMAP_FOR_EACH (port, node, &ports) {
+            active_ports_add(port);
+        }
+    }
+    ACTIVE_PORT_FOR_EACH (port) {
         port_run(port);
         if (port_mend_socket(port)) {
             sset_add(&due.ports, port->name);
@@ -780,7 +790,7 @@ registry_wait(void)
 {
     struct port *port;
 
-    HMAP_FOR_EACH (port, node, &ports) {
+    ACTIVE_PORT_FOR_EACH (port) {
         port_wait(port);
     }
 }

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "agent/port/active-ports.h"
 #include "agent/port/port.h"
 #include "agent/port/registry.h"
 #include "agent/port/session.h"
@@ -43,7 +44,7 @@ is_outdated(void)
     const struct port *port;
     size_t n = 0;
 
-    REGISTRY_FOR_EACH_PORT (port) {
+    ACTIVE_PORT_FOR_EACH (port) {
         if (is_in_use(port)) {
             if (!sset_contains(&current, port->name)) {
                 return true;
@@ -61,7 +62,7 @@ update(void)
 
     was_resuming = registry_is_resuming();
     sset_clear(&current);
-    REGISTRY_FOR_EACH_PORT (port) {
+    ACTIVE_PORT_FOR_EACH (port) {
         if (is_in_use(port)) {
             sset_add(&current, port->name);
         }

@@ -9,6 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "agent/port/active-ports.h"
 #include "agent/port/registry.h"
 #include "agent/port/session.h"
 #include "agent/report/qp-ids.h"
@@ -118,7 +119,7 @@ translations_wait(void)
     bool may_change = last_hash || is_put_off;
     const struct port *port;
 
-    REGISTRY_FOR_EACH_PORT (port) {
+    ACTIVE_PORT_FOR_EACH (port) {
         may_change = may_change || may_have_rows(port);
     }
     if (may_change) {

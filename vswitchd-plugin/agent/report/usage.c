@@ -11,9 +11,9 @@
 #include "agent/channel/direct.h"
 #include "agent/channel/far-hca.h"
 #include "agent/gateway/gateways.h"
+#include "agent/port/active-ports.h"
 #include "agent/port/counters-page.h"
 #include "agent/port/pins.h"
-#include "agent/port/registry.h"
 #include "agent/port/session.h"
 #include "agent/uplink/uplinks.h"
 #include "util.h"
@@ -106,7 +106,7 @@ usage_get(const struct uplink *u)
             usage.n_qps += ovs_list_size(&c->wishes);
         }
     }
-    REGISTRY_FOR_EACH_PORT (port) {
+    ACTIVE_PORT_FOR_EACH (port) {
         const struct session *s = NULL;
 
         LIST_FOR_EACH (s, node, &port->sessions) {

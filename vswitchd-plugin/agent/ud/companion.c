@@ -18,6 +18,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "agent/port/active-ports.h"
 #include "agent/port/registry.h"
 #include "agent/ud/neighbour.h"
 #include "agent/util/events.h"
@@ -353,7 +354,7 @@ companion_run(void)
         }
         answer_questions(r, port);
     }
-    REGISTRY_FOR_EACH_PORT (port) {
+    ACTIVE_PORT_FOR_EACH (port) {
         if (needs_responder(port) && !shash_find(&responders, port->name)) {
             responder_create(port);
         }

@@ -14,6 +14,7 @@
 #include "agent/channel/native-channel.h"
 #include "agent/channel/roce-channel.h"
 #include "agent/cluster/cluster.h"
+#include "agent/port/active-ports.h"
 #include "agent/port/counters-page.h"
 #include "agent/port/denials.h"
 #include "agent/port/registry.h"
@@ -559,7 +560,7 @@ resolve_recheck(void)
 {
     const struct port *port;
 
-    REGISTRY_FOR_EACH_PORT (port) {
+    ACTIVE_PORT_FOR_EACH (port) {
         struct session *s;
 
         LIST_FOR_EACH (s, node, &port->sessions) {
