@@ -85,6 +85,14 @@ find_gid(struct hca *hca, int n_gids, int index)
     return best < 0 ? ENXIO : 0;
 }
 
+/* The exported function fills the first members of 'port'. */
+static int
+query_port(const struct hca *hca, struct ibv_port_attr *port)
+{
+    return hca->real->ibv_query_port(hca->context, hca->attr.port,
+                                     (struct _compat_ibv_port_attr *) port);
+}
+
 static int
 query(struct hca *hca, int gid_index)
 {
@@ -95,7 +103,7 @@ query(struct hca *hca, int gid_index)
     memset(&port, 0, sizeof port);
     int error = hca->real->ibv_query_device(hca->context, &device);
     if (!error) {
-        error = hca->real->ibv_query_port(hca->context, attr->port, &port);
+        error = query_port(hca, &port);
     }
     if (error) {
         return error > 0 ? error : hca_errno();
@@ -207,7 +215,7 @@ hca_port_is_down(const struct hca *hca)
     struct ibv_port_attr port = { .state = IBV_PORT_NOP };
 
     for (int i = 0; i < 2 && port.state != IBV_PORT_DOWN; i++) {
-        hca->real->ibv_query_port(hca->context, hca->attr.port, &port);
+        query_port(hca, &port);
     }
     return port.state == IBV_PORT_DOWN;
 }

@@ -29,7 +29,7 @@
     HCA(int, ibv_query_device, \
         (struct ibv_context *, struct ibv_device_attr *)) \
     HCA(int, ibv_query_port, \
-        (struct ibv_context *, uint8_t, struct ibv_port_attr *)) \
+        (struct ibv_context *, uint8_t, struct _compat_ibv_port_attr *)) \
     HCA(int, ibv_query_gid, \
         (struct ibv_context *, uint8_t, int, union ibv_gid *)) \
     HCA(int, ibv_get_async_event, \
