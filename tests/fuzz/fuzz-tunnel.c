@@ -213,8 +213,8 @@ conn_connect(struct conn *c, struct stream *s, struct fuzz_input *in)
 {
     conn_init(c, socket(AF_INET, SOCK_STREAM, 0), s, &s->hello,
               sizeof s->hello, in);
-    FUZZ_CHECK(!connect(c->fd, (struct sockaddr *) &agent_address,
-                        sizeof agent_address));
+    FUZZ_CHECK(!TEMP_FAILURE_RETRY(connect(
+        c->fd, (struct sockaddr *) &agent_address, sizeof agent_address)));
     n_connected++;
 }
 
