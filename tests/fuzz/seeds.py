@@ -155,8 +155,9 @@ def trace():
             b'set(tunnel(tun_id=0x1,dst=10.0.0.2,geneve(%b))),3' % option,
             b'clone(tnl_push(tnl_port(3),header(ipv4(src=10.0.0.1,dst=10.0.0.2'
             b'),geneve(vni=0x1,options(%b)))),2)' % option):
-        yield (show + b'bridge("br0")\n 0. ip, priority 1\n    NORMAL\n'
-               b'     -> learned port\nDatapath actions: ' + actions)
+        for step in b'NORMAL\n     -> learned port', b'output:3':
+            yield (show + b'bridge("br0")\n 0. ip, priority 1\n    ' + step
+                   + b'\nDatapath actions: ' + actions)
 
 
 def companion():
