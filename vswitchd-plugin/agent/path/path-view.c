@@ -122,6 +122,13 @@ path_view_has_port(const struct path_view *view, const uint8_t gid[16],
     return false;
 }
 
+/* Is 'p', which may be NULL, on another host? */
+bool
+path_is_far(const struct path_port *p)
+{
+    return p && p->host && !p->host->local;
+}
+
 /* Returns the port of this host that has 'gid' on 'bridge', or NULL.  Among
  * several it prefers one in 'vlan', which may be -1, and then one that is up.
  */

@@ -265,13 +265,6 @@ path_compare_fabrics(enum hca_fabric a, enum hca_fabric b)
            : "one uplink has an IPv4 address and the other an IPv6 address";
 }
 
-/* Is 'p', which may be NULL, on another host? */
-bool
-path_is_far(const struct path_port *p)
-{
-    return p && p->host && !p->host->local;
-}
-
 /* Is 'p' on the other host named 'host', and named 'port' unless that is NULL?
  * Returns false if 'p' or 'host' is NULL. */
 bool
