@@ -140,11 +140,16 @@ class UsesArray:
         self.ask('io n=8 size=131072')
         self.ask('start size=8192 depth=2')
 
-    def reset_controller(self, path):
+    def reset_controller(self, path, is_live=False):
         """The array has a write of that path, if the path is live.  It fetches
         the data when the guest has written newer ones."""
+        n = nvme_array.count_events(self.disk_file, 'held')
         self.ask(f'hold path={path}')
-        time.sleep(0.3)
+        if is_live:
+            wait_for('the write', lambda: nvme_array.count_events(
+                self.disk_file, 'held') > n)
+        else:
+            time.sleep(0.3)
         self.ask(f'lose path={path}')
 
     def check_io(self):

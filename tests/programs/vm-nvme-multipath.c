@@ -198,12 +198,16 @@ offset_of(const struct slot *s)
     return s->id % (DISK_SIZE / job.size) * job.size;
 }
 
-/* Sends the open I/O of 's' by the next live path, if there is one. */
+/* Sends the open I/O of 's' by the next live path, if there is one.  A path
+ * that is to hold a write comes first, since its turns may all be reads. */
 static void
 issue(struct slot *s)
 {
     static size_t turn;
 
+    for (size_t i = 0; i < n_paths && !s->reads; i++) {
+        turn = paths[i].hold_ms && is_live(&paths[i]) ? i : turn;
+    }
     for (size_t i = 0; i < n_paths; i++) {
         struct path *p = &paths[turn++ % n_paths];
 

@@ -324,9 +324,9 @@ def resets(site):
     db = site.vms['db']
     n_dropped = nvme_array.count_events(db.disk_file, 'dropped')
     with stopped(versions.pid_of(db.host, AGENT)):
-        db.reset_controller(0)
+        db.reset_controller(0, is_live=True)
     db.check_io()
-    db.reset_controller(3)
+    db.reset_controller(3, is_live=True)
     wait_for('the array', lambda: n_dropped + 2
              == nvme_array.count_events(db.disk_file, 'dropped')
              or nvme_array.check_versions(db.disk_file))
