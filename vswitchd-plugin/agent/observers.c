@@ -47,11 +47,14 @@ session_caught_up(struct session *s)
     }
 }
 
+/* A gateway's port goes because its work is done.  That fails none of the QPs
+ * that its guest has yet to destroy. */
 static void
 session_withdrawn(struct session *s)
 {
     connect_hear_last_words(s);
-    channel_revoke_all(s, "the port was removed");
+    channel_revoke_all(s, "the port was removed",
+                       s->port->gateway_for != NULL);
 }
 
 /* Peers rely on this order: the execution marks arrive before the REVOKE that

@@ -293,6 +293,26 @@ def test_crash():
         assert not guest.metric('device_crashes_total')
 
 
+def test_replaced():
+    """The guest hears of its queues' end only when the gateway is gone."""
+    def replace():
+        with stopped(guest.guest.pid):
+            appctl('pvrdma/replace-gateways', '--end-traffic', host='h1')
+            wait_for('its end', lambda: not guest.gateways('h1'))
+            ctl('--wait=hosts sync')
+        guest.run(CONNECT)
+        wait_paths(guest, 1)
+        server.scrape(10)
+        server.expect()
+
+    server = Prometheus()
+    with connected() as guest:
+        server.scrape(FIRST_MINUTES)
+        replace()
+        guest.qemu.move()       # Its gateway stays on the other host.
+        replace()
+
+
 def test_drained():
     server = Prometheus()
     with connected() as guest:

@@ -661,15 +661,15 @@ channel_revoke(struct channel *c, const char *guest_reason,
     channel_destroy(c);
 }
 
-/* Revokes all channels of 's', for 'reason'. */
+/* Revokes all channels of 's', as channel_revoke() does. */
 void
-channel_revoke_all(struct session *s, const char *reason)
+channel_revoke_all(struct session *s, const char *reason, bool peer_gone)
 {
     while (!ovs_list_is_empty(&s->ends)) {
         struct channel_end *end
             = CONTAINER_OF(ovs_list_front(&s->ends), struct channel_end,
                            node);
-        channel_revoke(end->channel, reason, reason, false);
+        channel_revoke(end->channel, reason, reason, peer_gone);
     }
 }
 

@@ -124,7 +124,7 @@ void channel_stream_run(void);
 void channel_stream_wait(void);
 void channel_revoke(struct channel *, const char *guest_reason,
                     const char *reason, bool peer_gone);
-void channel_revoke_all(struct session *, const char *reason);
+void channel_revoke_all(struct session *, const char *reason, bool peer_gone);
 
 struct channel *channel_find(const struct session *, const struct session *,
                              enum port_path);

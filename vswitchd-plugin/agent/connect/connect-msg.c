@@ -158,13 +158,7 @@ connect_session_gone(struct session *s)
 {
     struct wish *w;
 
-    while (!ovs_list_is_empty(&s->ends)) {
-        struct channel_end *end
-            = CONTAINER_OF(ovs_list_front(&s->ends), struct channel_end,
-                           node);
-        channel_revoke(end->channel, "the peer's session ended",
-                       "the peer's session ended", true);
-    }
+    channel_revoke_all(s, "the peer's session ended", true);
     HMAP_FOR_EACH_SAFE (w, node, &s->wishes) {
         wish_destroy(w, "the peer's session ended");
     }
