@@ -20,7 +20,7 @@ from ends import PROGRAMS, RC, End, Pair, UsesArray
 from large_guest import GIB, LargeGuest
 from played_qemu import Mover
 from played_vm import Vm
-from prometheus import FIRST_MINUTES, LONGEST_WAIT_MINUTES, Prometheus, find
+from prometheus import FIRST_MINUTES, LONGEST_WAIT_MINUTES, Prometheus
 from sample_guest import ADDRESS, MAC
 
 SANDBOX = Path(os.environ['PVRDMA_SANDBOX'])
@@ -216,17 +216,12 @@ class Site:
             assert re.search(old, block), (old, block)
             block = re.sub(old, new, block)
         said = ''.join(sh(host, block) for host in hosts or named)
-        self.pass_minutes(1)
+        if self.prometheus:
+            self.prometheus.scrape(1, self.hosts)
         return said
 
-    def pass_minutes(self, n, hosts=None):
-        """The second that an agent takes to find another server must not
-        stand for minutes."""
-        if self.prometheus:
-            hosts = hosts or self.hosts
-            wait_for('the agents to have a server', lambda: n == 1 or all(
-                all(find(host, 'database_connected')) for host in hosts))
-            self.prometheus.scrape(n, hosts)
+    def pass_minutes(self, n):
+        self.prometheus.scrape_calm(n, self.hosts)
 
     @contextlib.contextmanager
     def without_alerts(self):

@@ -6,22 +6,28 @@ The rules wait for minutes, and a test has seconds.  So a scrape stands for as
 many minutes as the test says."""
 import json
 import re
-import subprocess
 import time
 from pathlib import Path
 
-from commands import on
+from commands import attempt, on, scaled
 
 UTILITIES = Path(__file__).resolve().parents[2] / 'utilities'
 RULES = UTILITIES / 'monitoring/prometheus-rules.yml'
 FIRST_MINUTES = 75              # Rules for counters look so far back.
 LONGEST_WAIT_MINUTES = 20       # Beyond the "for" of each rule.
+CALM_S = 20
+
+
+class Mismatch(AssertionError):
+    """What promtool says of a test that has failed."""
 
 
 def promtool(*tests):
     Path('alerts.yml').write_text(json.dumps({'rule_files': [str(RULES)],
                                               'tests': tests}))
-    subprocess.run(['promtool', 'test', 'rules', 'alerts.yml'], check=True)
+    done = attempt('promtool', 'test', 'rules', 'alerts.yml')
+    if done.returncode:
+        raise Mismatch(done.stdout + done.stderr)
 
 
 def make_test(series, minute, results):
@@ -81,6 +87,24 @@ class Prometheus:
         """The series of a host that is not named end."""
         self.minutes += [{name: value for host in hosts
                           for name, value in scrape(host).items()}] * minutes
+
+    def scrape_calm(self, minutes, hosts):
+        """The second that agents take to find each other or a server must not
+        stand for minutes.  So the first scrape counts for one minute, and the
+        others wait for a scrape that raises no alert."""
+        self.scrape(1, hosts)
+        deadline = time.monotonic() + scaled(CALM_S)
+        while True:
+            trial = Prometheus()
+            trial.minutes = self.minutes[-2:]
+            trial.scrape(LONGEST_WAIT_MINUTES, hosts)
+            try:
+                trial.expect()
+                break
+            except Mismatch:
+                if time.monotonic() > deadline:
+                    raise
+        self.minutes += trial.minutes[-1:] * (minutes - 1)
 
     def scrape_growth(self, minutes, seconds):
         """The counters go on growing as fast as they do in 'seconds'."""
