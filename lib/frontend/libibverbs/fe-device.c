@@ -306,6 +306,8 @@ ibv_get_device_index(struct ibv_device *device)
 FE_EXPORT int
 ibv_fork_init(void)
 {
+    FE_KEEP_ERRNO;
+
     return REAL_CALL(ibv_fork_init, 0);
 }
 

@@ -193,7 +193,6 @@ try_others(const char *file)
     ZERO(glob, file, 0, NULL, &found);
     ANY(dlopen, "libibverbs.so.1", RTLD_NOW);
     ZERO(chdir, ".");
-    ROW(ibv_fork_init, !ibv_fork_init());
 }
 
 /* With 'file', calls those whose errno is to be as without the library. */

@@ -274,6 +274,7 @@ try_verbs(void)
     struct ibv_device **list = NULL;
     struct ibv_context *context = NULL;
 
+    ROW(ibv_fork_init, !ibv_fork_init());
     ROW(ibv_is_fork_initialized, ibv_is_fork_initialized() <= 2);
     SOME(list, ibv_get_device_list, NULL);
     ROW(ibv_get_device_name, ibv_get_device_name(list[0]));
