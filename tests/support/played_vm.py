@@ -71,6 +71,10 @@ class Vm(Child):
                 if name not in ('pvrdma-watchdog\n', 'pvrdma-wake\n')]
         return pids[-1] if len(pids) == 2 else None
 
+    def is_sanitized(self):
+        """A sanitizer's own memory spoils the counts of pages."""
+        return 'libasan' in Path(f'/proc/{self.worker()}/maps').read_text()
+
     def connect(self, target):
         self.run('connect to=' + target.address)
 

@@ -243,6 +243,7 @@ static const struct loss {
     { "MADV_DONTNEED", get_pages, lose_by_madvise },
 #ifndef __SANITIZE_ADDRESS__     /* It calls the C library's functions. */
     { "map over a file", get_disk_file, lose_by_mmap },
+    { "unmap a file", get_disk_file, lose_by_reuse },
     { "mprotect", get_pages, lose_by_mprotect },
     { "pkey_mprotect", get_pages, lose_by_pkey_mprotect },
 #endif
@@ -251,7 +252,6 @@ static const struct loss {
     { "truncate a request's last page", get_memfd, lose_last_page },
     { "truncate a private file", get_private_file, lose_by_truncation },
     { "truncate a file", get_disk_file, lose_by_truncation },
-    { "unmap a file", get_disk_file, lose_by_reuse },
     { "shmdt", get_segment, lose_by_shmdt },
 };
 

@@ -55,11 +55,6 @@ def read_status(device, name):
         f'/proc/{device.worker()}/status').read_text())[1]) << 10
 
 
-def is_sanitized(device):
-    """A sanitizer's own memory spoils the counts of pages."""
-    return 'libasan' in Path(f'/proc/{device.worker()}/maps').read_text()
-
-
 def test_regions():
     with booted(256 * GIB) as (guest, here, there):
         guest.register_gibs(2)
@@ -68,7 +63,7 @@ def test_regions():
         guest.check()
 
         guest.register_gibs(256)
-        assert read_status(there, 'RssAnon') < 64 * MIB or is_sanitized(there)
+        assert read_status(there, 'RssAnon') < 64 * MIB or there.is_sanitized()
         there.reload()
         guest.check()
         image = guest.move(here.socket)
@@ -143,7 +138,7 @@ def test_mappings():
             fill((n + i) * size)
         n_faults = count_faults() - before
         print(n_faults / n, 'page faults for 128 KiB')
-        assert n_faults <= 4 * n or is_sanitized(here)
+        assert n_faults <= 4 * n or here.is_sanitized()
 
         # The next device of this process finds the pages mapped.
         assert guest.save()

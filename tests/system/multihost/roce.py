@@ -290,7 +290,7 @@ def test_flood():
         wait_for('the flood',
                  lambda: state()['counters']['rx_packets'] > 50000, 200)
         vm.wait_for_io()
-        assert resident_kib() < before + 4096
+        assert resident_kib() < before + 4096 or vm.is_sanitized()
         done.set()
 
 
