@@ -61,6 +61,7 @@ def fabrics(bed, settle_ms):
             ctl('--end-traffic --if-exists native-del dvs0 ' + address)
         for host, name in UPLINKS:
             vsctl('--if-exists del-port ' + name, host=host)
+            on(host, 'ip', 'link', 'delete', name, check=False)
         os.unlink(os.environ['PVRDMA_FABRIC'])
         for name in 'SYSFS', 'FABRIC', 'SETTLE_MS':
             del os.environ['PVRDMA_' + name]
