@@ -93,6 +93,8 @@ class Shell(Machine):
     def start(self, command: str) -> Job:
         self.n_jobs += 1
         file = f'/tmp/job{self.n_jobs}'
-        self.attempt(f'{{ (set -e; {command}); echo $? >{file}.status; }} '
+        # The file exists on return, however late the job gets a processor.
+        self.attempt(f': >{file}; '
+                     f'{{ (set -e; {command}); echo $? >{file}.status; }} '
                      f'>{file} 2>&1 &')
         return Job(self, command, file)
