@@ -219,13 +219,28 @@ find_ports(struct options *options)
 
 /* --- The front end --- */
 
-/* Puts the front end first in LD_PRELOAD, but for a sanitizer's runtime. */
+/* Puts 'item' first in the environment's list 'name'. */
 static void
-set_preload(const struct elf_info *program)
+prepend(const char *name, const char *item)
+{
+    const char *old = getenv(name);
+    char *list = old && old[0] ? xasprintf("%s:%s", item, old)
+                               : xasprintf("%s", item);
+
+    if (setenv(name, list, 1)) {
+        fatal(EXIT_OURS, "out of memory");
+    }
+    free(list);
+}
+
+/* Puts the front end first in LD_PRELOAD.  A sanitizer's runtime must come
+ * after it: its munmap() and the like would pass the front end by, and
+ * ThreadSanitizer finds the front end's suppressions only from behind. */
+static void
+set_preload(void)
 {
     char *path = front_end_find();
     struct elf_info info;
-    const char *old = getenv("LD_PRELOAD");
 
     if (!path) {
         fatal(EXIT_OURS, "out of memory");
@@ -240,15 +255,12 @@ set_preload(const struct elf_info *program)
               "colon in it", path);
     }
 
-    /* ThreadSanitizer finds the front end's suppressions only from behind. */
-    const char *sanitizer = strstr(program->sanitizer, "asan")
-                            ? program->sanitizer : info.sanitizer;
-    char *list = xasprintf("%s%s%s%s%s", sanitizer, sanitizer[0] ? ":" : "",
-                           path, old && old[0] ? ":" : "", old ? old : "");
-    if (setenv("LD_PRELOAD", list, 1)) {
-        fatal(EXIT_OURS, "out of memory");
+    /* A sanitized front end needs its runtime before the C library. */
+    if (info.sanitizer[0]) {
+        prepend("LD_PRELOAD", info.sanitizer);
     }
-    free(list);
+    prepend("LD_PRELOAD", path);
+    prepend("ASAN_OPTIONS", "verify_asan_link_order=0");
     free(path);
 }
 
@@ -326,24 +338,20 @@ check_program(const char *name, const struct elf_info *info)
     }
 }
 
-/* Fills '*info' for the program 'file', or for its interpreter if it is a
- * script.  Checks the program unless 'force' is true.  Any interpreter is
- * accepted, because the programs that a script starts have the devices. */
+/* Checks the program 'file' unless 'force' is true.  Any script is accepted,
+ * because the programs that it starts have the devices. */
 static void
-inspect_program(const char *file, bool force, struct elf_info *info)
+inspect_program(const char *file, bool force)
 {
-    char interpreter[sizeof info->interpreter];
+    struct elf_info info;
 
-    if (elf_info_read(file, info)) {
+    if (elf_info_read(file, &info) || !info.is_elf) {
         return;
     }
-    memcpy(interpreter, info->interpreter, sizeof interpreter);
-    if (is_executable(interpreter)) {
-        elf_info_read(interpreter, info);
-    } else if (info->is_elf && !force) {
-        check_program(file, info);
+    if (!force) {
+        check_program(file, &info);
     }
-    if (info->embeds_verbs) {
+    if (info.embeds_verbs) {
         tool_log("%s has libibverbs linked in statically, and will find no "
                  "device; link it with the shared libibverbs", file);
     }
@@ -425,7 +433,6 @@ parse_options(int argc, char *argv[], struct options *o)
 int
 main(int argc, char *argv[])
 {
-    struct elf_info info = { .is_elf = false };
     struct options options;
 
     tool_name = "pvrdma-run";
@@ -446,9 +453,9 @@ main(int argc, char *argv[])
 
     char *file = find_program(*command);
     if (file) {
-        inspect_program(file, options.force, &info);
+        inspect_program(file, options.force);
     }
-    set_preload(&info);
+    set_preload();
     if (setenv("PVRDMA_PORTS", ports, 1)) {
         fatal(EXIT_OURS, "out of memory");
     }

@@ -21,7 +21,7 @@ struct image {
     size_t size;
 };
 
-/* Runtimes that may have to stand first in the list of libraries. */
+/* Runtimes that must stand before the C library. */
 static const char *const sanitizers[] = {
     "libasan.so", "libtsan.so", "libclang_rt.asan", "libclang_rt.tsan",
 };
@@ -151,23 +151,6 @@ read_elf(const struct image *image, struct elf_info *info)
     info->embeds_verbs = !info->needs_verbs && has_verbs_message(image);
 }
 
-/* Takes the interpreter's path from the first line of a "#!" script. */
-static void
-read_script(const struct image *image, struct elf_info *info)
-{
-    size_t i = 2;
-    size_t n = 0;
-
-    while (i < image->size && strchr(" \t", image->base[i])) {
-        i++;
-    }
-    while (i < image->size && n < sizeof info->interpreter - 1
-           && !strchr(" \t\r\n", image->base[i])) {
-        info->interpreter[n++] = image->base[i++];
-    }
-    info->interpreter[n] = '\0';
-}
-
 /* Fills '*info' from the program, or library, 'path'.  Returns 0 or a
  * positive errno. */
 int
@@ -192,8 +175,6 @@ elf_info_read(const char *path, struct elf_info *info)
         } else {
             if (!memcmp(image.base, ELFMAG, SELFMAG)) {
                 read_elf(&image, info);
-            } else if (!memcmp(image.base, "#!", 2)) {
-                read_script(&image, info);
             }
             munmap((void *) image.base, image.size);
         }

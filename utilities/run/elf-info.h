@@ -24,7 +24,6 @@ struct elf_info {
     bool needs_verbs;           /* It names the shared libibverbs... */
     bool embeds_verbs;          /* ...or has a copy of libibverbs.a. */
     char sanitizer[64];         /* "libasan.so.8", or "". */
-    char interpreter[256];      /* Of a "#!" script, or "". */
 };
 
 int elf_info_read(const char *path, struct elf_info *);

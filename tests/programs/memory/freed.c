@@ -186,7 +186,6 @@ lose_by_madvise(uint8_t *base)
     return true;
 }
 
-#ifndef __SANITIZE_ADDRESS__
 static bool
 lose_by_mprotect(uint8_t *base)
 {
@@ -200,7 +199,6 @@ lose_by_pkey_mprotect(uint8_t *base)
     CHECK(!pkey_mprotect(base, SIZE, PROT_NONE, -1));
     return false;
 }
-#endif
 
 static bool
 lose_by_truncation(uint8_t *base)
@@ -241,12 +239,10 @@ static const struct loss {
     { "mremap to less", get_pages, lose_by_shrinking },
     { "MREMAP_DONTUNMAP", get_pages, lose_by_moving_pages },
     { "MADV_DONTNEED", get_pages, lose_by_madvise },
-#ifndef __SANITIZE_ADDRESS__     /* It calls the C library's functions. */
     { "map over a file", get_disk_file, lose_by_mmap },
     { "unmap a file", get_disk_file, lose_by_reuse },
     { "mprotect", get_pages, lose_by_mprotect },
     { "pkey_mprotect", get_pages, lose_by_pkey_mprotect },
-#endif
     { "unmap a sealed memfd", get_sealed, lose_by_reuse },
     { "truncate a memfd", get_memfd, lose_by_truncation },
     { "truncate a request's last page", get_memfd, lose_last_page },
