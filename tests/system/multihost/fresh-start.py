@@ -60,6 +60,7 @@ BY_HAND = """\
 add-port {S} {Q} -- set Interface {Q} type=pvrdma options:ip={A}
 add-port {S} {Q} -- set Interface {Q} type=pvrdma options:ip={A}
 del-port {Q}
+del-br t
 set Interface {Q} options:ip={A}
 set Interface {Q} options:max-rate={R}
 set Interface {Q} options:companion={C}

@@ -178,12 +178,22 @@ host_backup_wait(void)
     }
 }
 
+/* Takes 'json', or NULL, for the file's object. */
+static void
+replace_copy(struct json *json)
+{
+    if (json && copy ? !json_equal(json, copy) : json != copy) {
+        state_writer_put(STATE_FILE_HOST, json);
+    }
+    json_destroy(copy);
+    copy = json;
+}
+
 /* Makes the file follow the database.  Adds complaints. */
 void
 host_backup_update(bool has_database, const struct scope *scope)
 {
     const struct ovsrec_open_vswitch *root = ovsrec_open_vswitch_first(idl);
-    struct json *json = NULL;
 
     if (disuse && !has_database) {
         complaints_add(NULL, NULL, xasprintf(
@@ -197,16 +207,23 @@ host_backup_update(bool has_database, const struct scope *scope)
         replace(&disuse, NULL);
         scope = &scope_of_all;
     }
-    if (root && has_database) {
-        source = root->header_.uuid;
-        json = host_rows_to_json(root, copy, scope);
+    if (!root || !has_database) {
+        replace_copy(NULL);
+        return;
+    }
+    scope = copy ? scope : &scope_of_all;
+    source = root->header_.uuid;
+
+    struct json *json = host_rows_to_json(root, scope);
+    if (scope->all) {
         json_object_put(json, STATE_FILE_VERSION_KEY,
                         json_integer_create(STATE_FILE_HOST_VERSION));
         json_object_put_format(json, "database", UUID_FMT, UUID_ARGS(&source));
+        replace_copy(json);
+    } else {
+        if (host_rows_merge(copy, json, scope)) {
+            state_writer_put(STATE_FILE_HOST, copy);
+        }
+        json_destroy(json);
     }
-    if (json && copy ? !json_equal(json, copy) : json != copy) {
-        state_writer_put(STATE_FILE_HOST, json);
-    }
-    json_destroy(copy);
-    copy = json;
 }

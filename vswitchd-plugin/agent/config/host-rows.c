@@ -141,16 +141,17 @@ host_rows_pack(struct json *json)
 }
 
 /* Returns NULL for a port that is not the agent's. */
-static struct json *
-port_to_json(const struct ovsrec_bridge *br, const struct ovsrec_port *port)
+static const struct last_good *
+find_good(const struct ovsrec_port *port)
 {
-    const struct last_good *good = port->n_interfaces == 1
-        ? last_good_lookup(port->interfaces[0]->name) : NULL;
+    return port->n_interfaces == 1
+           ? last_good_lookup(port->interfaces[0]->name) : NULL;
+}
 
-    if (!good) {
-        return NULL;
-    }
-
+static struct json *
+port_to_json(const struct ovsrec_bridge *br, const struct ovsrec_port *port,
+             const struct last_good *good)
+{
     struct json *json = json_object_create();
     json_object_put_string(json, "bridge", br->name);
     json_object_put(json, "port", row_to_json(&port->header_, port_columns));
@@ -159,58 +160,46 @@ port_to_json(const struct ovsrec_bridge *br, const struct ovsrec_port *port)
     return pack(json);
 }
 
-/* Returns the row 'name' of the member 'table' of 'old' as a new reference, or
- * NULL. */
-static struct json *
-reuse(const struct json *old, const char *table, const char *name)
-{
-    const struct json *row = shash_find_data(
-        json_object(state_file_member(old, table, JSON_OBJECT)), name);
-
-    return row ? json_clone(row) : NULL;
-}
-
-/* Adds the ports and uplinks of 'br' to 'ports', and returns how many. */
-static size_t
+/* Adds the ports and uplinks of 'br' that are in 'scope' to 'ports'. */
+static void
 put_ports(struct json *ports, const struct ovsrec_bridge *br,
-          const struct json *old, const struct scope *scope)
+          const struct scope *scope)
 {
-    size_t n = 0;
-
     for (size_t i = 0; i < br->n_ports; i++) {
         const struct ovsrec_port *port = br->ports[i];
-        struct json *json = (!old || scope_has_port(scope, port->name)
-                             ? port_to_json(br, port)
-                             : reuse(old, "ports", port->name));
+        const struct last_good *good = scope_has_port(scope, port->name)
+                                       ? find_good(port) : NULL;
 
-        if (json) {
-            json_object_put(ports, port->name, json);
-            n++;
+        if (good) {
+            json_object_put(ports, port->name, port_to_json(br, port, good));
         }
     }
-    return n;
 }
 
-/* Returns NULL for a bridge that has nothing of the agent's. */
-static struct json *
-bridge_to_json(const struct ovsrec_bridge *br, bool has_ports)
+/* Adds 'br' to 'bridges', unless it has nothing of the agent's. */
+static void
+put_bridge(struct json *bridges, const struct ovsrec_bridge *br)
 {
     struct json *row = row_to_json(&br->header_, bridge_columns);
 
     put_own_keys(row, &ovsrec_bridge_col_external_ids, &br->external_ids);
-    if (!put_own_keys(row, bridge_maps[0], &br->other_config) && !has_ports) {
-        json_destroy(row);
-        return NULL;
+
+    bool is_used = put_own_keys(row, bridge_maps[0], &br->other_config);
+    for (size_t i = 0; !is_used && i < br->n_ports; i++) {
+        is_used = find_good(br->ports[i]);
     }
-    return row;
+    if (is_used) {
+        json_object_put(bridges, br->name, row);
+    } else {
+        json_destroy(row);
+    }
 }
 
-/* Returns a new object, which shares what is outside 'scope' with the last
- * one, 'old', unless that is NULL.  last_good_update() must have seen the same
- * rows. */
+/* Returns a new object, whose bridges and ports are those in 'scope'.
+ * last_good_update() must have seen the same rows. */
 struct json *
 host_rows_to_json(const struct ovsrec_open_vswitch *root,
-                  const struct json *old, const struct scope *scope)
+                  const struct scope *scope)
 {
     struct json *json = json_object_create();
     struct json *host = json_object_create();
@@ -220,13 +209,10 @@ host_rows_to_json(const struct ovsrec_open_vswitch *root,
     put_own_keys(host, host_maps[0], &root->external_ids);
     for (size_t i = 0; i < root->n_bridges; i++) {
         const struct ovsrec_bridge *br = root->bridges[i];
-        size_t n = put_ports(ports, br, old, scope);
-        struct json *row = (!old || scope_has_switch(scope, br->name)
-                            ? bridge_to_json(br, n)
-                            : reuse(old, "bridges", br->name));
 
-        if (row) {
-            json_object_put(bridges, br->name, row);
+        put_ports(ports, br, scope);
+        if (scope_has_switch(scope, br->name)) {
+            put_bridge(bridges, br);
         }
     }
     if (root->ssl) {
@@ -237,6 +223,51 @@ host_rows_to_json(const struct ovsrec_open_vswitch *root,
     json_object_put(json, "bridges", bridges);
     json_object_put(json, "ports", ports);
     return json;
+}
+
+/* Makes the member 'name' of 'to' that of 'from', which may lack it.  Returns
+ * true if that is a change. */
+static bool
+merge_member(struct json *to, const struct json *from, const char *name)
+{
+    const struct json *new = shash_find_data(json_object(from), name);
+    struct json *old = shash_find_and_delete(json_object(to), name);
+    bool changed = old && new ? !json_equal(old, new) : old != new;
+
+    if (new) {
+        json_object_put(to, name, json_clone(new));
+    }
+    json_destroy(old);
+    return changed;
+}
+
+static bool
+merge_table(struct json *to, const struct json *from, const char *table,
+            const struct sset *names)
+{
+    bool changed = false;
+    const char *name = NULL;
+
+    SSET_FOR_EACH (name, names) {
+        changed |= merge_member(shash_find_data(json_object(to), table),
+                                shash_find_data(json_object(from), table),
+                                name);
+    }
+    return changed;
+}
+
+/* Brings 'all' up to date by 'part', which host_rows_to_json() made of the
+ * names in 'scope'.  Returns true if that is a change. */
+bool
+host_rows_merge(struct json *all, const struct json *part,
+                const struct scope *scope)
+{
+    bool changed = merge_member(all, part, "host");
+
+    changed |= merge_member(all, part, "ssl");
+    changed |= merge_table(all, part, "bridges", &scope->switches);
+    changed |= merge_table(all, part, "ports", &scope->ports);
+    return changed;
 }
 
 /* --- Restoring --- */

@@ -26,7 +26,9 @@ struct scope;
 
 void host_rows_pack(struct json *);
 struct json *host_rows_to_json(const struct ovsrec_open_vswitch *,
-                               const struct json *old, const struct scope *);
+                               const struct scope *);
+bool host_rows_merge(struct json *all, const struct json *part,
+                     const struct scope *);
 bool host_rows_conflict(const struct json *,
                         const struct ovsrec_open_vswitch *, const char *key);
 bool host_rows_restore(const struct json *, const struct ovsrec_open_vswitch *,
