@@ -198,8 +198,10 @@ registry_select(const struct scope *scope)
     return s;
 }
 
-static const struct port **
-sort(struct selection s, size_t *n)
+/* Consumes 's'.  Returns its '*n' ports by name, in an array that the caller
+ * frees. */
+const struct port **
+registry_sort(struct selection s, size_t *n)
 {
     if (s.n) {
         qsort((void *) s.items, s.n, sizeof *s.items, compare_ports);
@@ -208,24 +210,11 @@ sort(struct selection s, size_t *n)
     return (const struct port **) s.items;
 }
 
-/* Returns the '*n' ports by name, in an array that the caller frees. */
+/* Likewise for all ports. */
 const struct port **
 registry_get_sorted(size_t *n)
 {
-    return sort(registry_select(&scope_of_all), n);
-}
-
-/* Likewise, those that 'count'. */
-const struct port **
-registry_sort_some(bool (*count)(const struct port *), size_t *n)
-{
-    struct selection some = { .n = 0 };
-    const struct port *port;
-
-    HMAP_FOR_EACH (port, node, &ports) {
-        selection_add(&some, count(port) ? port : NULL);
-    }
-    return sort(some, n);
+    return registry_sort(registry_select(&scope_of_all), n);
 }
 
 static void
@@ -501,18 +490,18 @@ clear_view(const struct scope *scope)
     }
 }
 
-static bool
-is_down(const struct port *port)
-{
-    return !port->path.up;
-}
-
 static void
 list_down_ports(void)
 {
+    struct selection s = { .n = 0 };
+    const struct port *port;
     size_t n;
-    const struct port **down = registry_sort_some(is_down, &n);
 
+    HMAP_FOR_EACH (port, node, &ports) {
+        selection_add(&s, port->path.up ? NULL : port);
+    }
+
+    const struct port **down = registry_sort(s, &n);
     down_list_update(down, n);
     free((void *) down);
 }
@@ -526,7 +515,7 @@ update_states(struct scope *scope, struct sset *changed)
 
     gid_sharers_update(scope, registry_select(scope));
 
-    const struct port **sorted = sort(registry_select(scope), &n);
+    const struct port **sorted = registry_sort(registry_select(scope), &n);
     COVERAGE_ADD(registry_port_checked, n);
     own_host.uplinks = uplinks_get_paths(&own_host.n_uplinks);
     for (size_t i = 0; i < n; i++) {

@@ -62,9 +62,8 @@ const struct path_view *registry_get_view(void);
 struct port *registry_lookup(const char *name);
 char *registry_find(const char *name, const struct port **);
 struct selection registry_select(const struct scope *);
+const struct port **registry_sort(struct selection, size_t *n);
 const struct port **registry_get_sorted(size_t *n);
-const struct port **registry_sort_some(bool (*count)(const struct port *),
-                                       size_t *n);
 const struct hmap *registry_get_ports(void);
 #define REGISTRY_FOR_EACH_PORT(PORT)                    \
     HMAP_FOR_EACH (PORT, node, registry_get_ports())

@@ -56,13 +56,20 @@ may_have_rows(const struct port *port)
 static void
 gather(struct rows *rows)
 {
+    struct selection some = { .n = 0 };
+    const struct port *port;
     size_t n_ports;
-    const struct port **ports = registry_sort_some(may_have_rows, &n_ports);
 
+    ACTIVE_PORT_FOR_EACH (port) {
+        selection_add(&some, may_have_rows(port) ? port : NULL);
+    }
+
+    const struct port **ports = registry_sort(some, &n_ports);
     rows->n = rows->n_omitted = 0;
     simap_clear(&omissions);
     for (size_t i = 0; i < n_ports; i++) {
-        const struct port *port = ports[i];
+        port = ports[i];
+
         size_t n = 0, j = 0;
         struct qp_ids *list = qp_ids_list(
             port, !port_ids_are_translated(&port->options), &n);
