@@ -423,7 +423,52 @@ test_overrun_ignored(void)
     REQUIRE(cq_poll(opts.recv_cq, 8, wc) == 1 && wc[0].wr_id == 10);
 }
 
+static bool
+send_with_id(const struct conf_pair *p, uint64_t id)
+{
+    return !conf_recv(p->qb, id, p->b->buf, 8)
+           && !conf_send(p->qa, id, p->a->buf, 8);
+}
+
+/* More peers than a brief poll looks at.  The first always has a message
+ * waiting, and the program takes one completion at a time.  A few others may
+ * be late, since the progress thread can be preempted in their lanes. */
+static void
+test_busy_peer_starves_no_other(void)
+{
+    enum { N_PEERS = CONF_MAX_EPS - 1, N_TURNS = 8 };
+    struct conf_ep *hub = conf_ep_open(1, 1 << 16);
+    struct conf_pair pairs[N_PEERS];
+    int n_prompt = 0;
+
+    REQUIRE(hub != NULL);
+    for (int i = 0; i < N_PEERS; i++) {
+        struct conf_pair ends = { .a = conf_ep_open(0, 1 << 16), .b = hub };
+
+        REQUIRE(ends.a && conf_pair_more(&ends, &pairs[i], NULL));
+        REQUIRE(conf_roundtrip(&pairs[i]));
+    }
+    for (uint64_t quiet = 1; quiet < N_PEERS; quiet++) {
+        struct wc wc = { .wr_id = 0 };
+
+        for (int turn = 0; turn < N_TURNS; turn++) {
+            int got = 0;
+
+            REQUIRE(send_with_id(&pairs[0], 0));
+            REQUIRE(turn != 1 || send_with_id(&pairs[quiet], quiet));
+            CONF_WHILE (conf_ms(5000), !got) {
+                got = conf_poll(hub, hub->cq, 1, &wc);
+            }
+            REQUIRE(got == 1);
+            n_prompt += wc.wr_id == quiet;
+        }
+        REQUIRE(conf_wait(hub, &wc, conf_ms(5000)));
+    }
+    REQUIRE(n_prompt > N_PEERS / 2);
+}
+
 const struct conf_case cq_cases[] = {
+    CASE_NOT_VM(test_busy_peer_starves_no_other, ON_MEMCPY, VM_ALWAYS_ARMED),
     CASE_NOT_VM(test_cq_keeps_times, NOT_HCA | ON_ALL,
                 "the device has no timestamps"),
     CASE_NOT_VM(test_overrun_ignored, NOT_LOSSY,
