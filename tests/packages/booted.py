@@ -385,7 +385,8 @@ def manager():
     """a VM runs under a manager's unit, with two servers"""
     sh('''systemctl stop pvrdma-vm@vm1
           systemctl start h2-server
-          pvrdma-ctl --may-exist switch-add dvs0 -- switch-add-host dvs0 h1
+          pvrdma-ctl --may-exist switch-add dvs0
+          pvrdma-ctl --may-exist switch-add-host dvs0 h1
           pvrdma-ctl port-add dvs0 vm8 'host=h1,*' ip=10.9.0.1 \\
               mac=52:54:00:00:00:01
           ovs-vsctl --no-wait wait-until Interface vm8 -- set Interface vm8 \\
