@@ -57,13 +57,14 @@ def ucx_warm_up(most):
     return ['-w', str(most)] if most < UCX_WARM_UP else []
 
 
-def calibrated(run):
-    """Returns the figure of 'run', a run of perftest.  That prints 0 if it
-    was preempted while it measured the processor's clock."""
+def calibrated(run, pick=float):
+    """Returns the result of 'run', a run of perftest, whose figure 'pick'
+    takes from it.  perftest prints 0 if it was preempted while it measured
+    the processor's clock."""
     for _ in range(CALIBRATIONS):
-        figure = run()
-        if figure:
-            return figure
+        result = run()
+        if pick(result):
+            return result
     raise Error('perftest printed 0 in %d runs: it cannot measure the clock; '
                 'try a quieter machine' % CALIBRATIONS)
 
@@ -158,6 +159,11 @@ class Bench:
 
     def perftest(self, program, options, column, scale=1.0):
         """Returns a figure of it, and the processor time."""
+        return calibrated(
+            lambda: self.perftest_once(program, options, column, scale),
+            lambda result: result[0])
+
+    def perftest_once(self, program, options, column, scale):
         self.port += 1
         command = [program, '-F', '-x', '0', '-p', str(self.port)] + options
         output, cpu = self.run_timed(
@@ -362,10 +368,9 @@ class Bench:
         count = self.count_of(size)
 
         def both():
-            return self.latency(rounds=ROUNDS_8B // 4), calibrated(
-                lambda: self.perftest(
-                    'ib_send_bw', ['-s', str(size), '-n', str(count)],
-                    BW_AVERAGE)[0])
+            return self.latency(rounds=ROUNDS_8B // 4), self.perftest(
+                'ib_send_bw', ['-s', str(size), '-n', str(count)],
+                BW_AVERAGE)[0]
 
         figures = []
         for _ in range(rounds):
