@@ -219,7 +219,7 @@ find_ports(struct options *options)
 
 /* --- The front end --- */
 
-/* Puts 'item' first in the environment's list 'name'. */
+/* Puts 'item', unless it is empty, first in the environment's list 'name'. */
 static void
 prepend(const char *name, const char *item)
 {
@@ -227,17 +227,18 @@ prepend(const char *name, const char *item)
     char *list = old && old[0] ? xasprintf("%s:%s", item, old)
                                : xasprintf("%s", item);
 
-    if (setenv(name, list, 1)) {
+    if (item[0] && setenv(name, list, 1)) {
         fatal(EXIT_OURS, "out of memory");
     }
     free(list);
 }
 
-/* Puts the front end first in LD_PRELOAD.  A sanitizer's runtime must come
- * after it: its munmap() and the like would pass the front end by, and
- * ThreadSanitizer finds the front end's suppressions only from behind. */
+/* Puts the front end first in LD_PRELOAD.  The runtime of a program's
+ * sanitizer must come after it: its munmap() and the like would pass the front
+ * end by, and ThreadSanitizer finds the front end's suppressions only from
+ * behind. */
 static void
-set_preload(void)
+set_preload(const struct elf_info *program)
 {
     char *path = front_end_find();
     struct elf_info info;
@@ -255,11 +256,12 @@ set_preload(void)
               "colon in it", path);
     }
 
-    /* A sanitized front end needs its runtime before the C library. */
-    if (info.sanitizer[0]) {
-        prepend("LD_PRELOAD", info.sanitizer);
-    }
-    prepend("LD_PRELOAD", path);
+    /* A sanitized front end needs its runtime before the C library.  Unless
+     * the program starts that runtime, another library's constructor may call
+     * the front end too early, so the runtime must then get those calls. */
+    bool runtime_is_first = !program->sanitizer[0];
+    prepend("LD_PRELOAD", runtime_is_first ? path : info.sanitizer);
+    prepend("LD_PRELOAD", runtime_is_first ? info.sanitizer : path);
     prepend("ASAN_OPTIONS", "verify_asan_link_order=0");
     free(path);
 }
@@ -338,20 +340,19 @@ check_program(const char *name, const struct elf_info *info)
     }
 }
 
-/* Checks the program 'file' unless 'force' is true.  Any script is accepted,
- * because the programs that it starts have the devices. */
+/* Fills '*info' for the program 'file', and checks it unless 'force' is true.
+ * Any script is accepted, because the programs that it starts have the
+ * devices. */
 static void
-inspect_program(const char *file, bool force)
+inspect_program(const char *file, bool force, struct elf_info *info)
 {
-    struct elf_info info;
-
-    if (elf_info_read(file, &info) || !info.is_elf) {
+    if (elf_info_read(file, info) || !info->is_elf) {
         return;
     }
     if (!force) {
-        check_program(file, &info);
+        check_program(file, info);
     }
-    if (info.embeds_verbs) {
+    if (info->embeds_verbs) {
         tool_log("%s has libibverbs linked in statically, and will find no "
                  "device; link it with the shared libibverbs", file);
     }
@@ -433,6 +434,7 @@ parse_options(int argc, char *argv[], struct options *o)
 int
 main(int argc, char *argv[])
 {
+    struct elf_info info = { .is_elf = false };
     struct options options;
 
     tool_name = "pvrdma-run";
@@ -453,9 +455,9 @@ main(int argc, char *argv[])
 
     char *file = find_program(*command);
     if (file) {
-        inspect_program(file, options.force);
+        inspect_program(file, options.force, &info);
     }
-    set_preload();
+    set_preload(&info);
     if (setenv("PVRDMA_PORTS", ports, 1)) {
         fatal(EXIT_OURS, "out of memory");
     }
