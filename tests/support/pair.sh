@@ -305,7 +305,7 @@ pv_stop() {
         | sed 's/^[^:]*://' | grep -vE \
         -e 'timeval(\([^)]*\))?\|WARN' \
         -e '(jsonrpc|reconnect)\|WARN\|unix#.*(Broken pipe|reset by peer)' \
-        -e 'jsonrpc\|WARN\|unix:.*\.ctl: receive error: .* reset by peer' \
+        -e 'jsonrpc\|WARN\|unix:.*\.ctl: .*(Broken pipe|reset by peer)' \
         -e 'ovsdb_idl\|WARN\|.*multiple rows in ."(Switch|Port)." table' \
         -e 'ovsdb_idl\|WARN\|.*multiple rows .* and ."claim."\.' \
         -e 'fatal_signal.*\|WARN\|terminating with signal 15' \
