@@ -23,15 +23,6 @@ INTERPOSE(malloc_trim, LIBC_BASE_VERSION);
 INTERPOSE(realloc, LIBC_BASE_VERSION);
 INTERPOSE(sbrk, LIBC_BASE_VERSION);
 
-/* A sanitizer's runtime calls free(), through dlsym(), before it is ready for
- * instrumented code. */
-#if __has_attribute(disable_sanitizer_instrumentation)
-#define EARLY __attribute__((disable_sanitizer_instrumentation, \
-                             no_sanitize("address")))
-#else
-#define EARLY __attribute__((no_sanitize("address", "thread")))
-#endif
-
 typedef void free_function(void *);
 typedef void *realloc_function(void *, size_t);
 

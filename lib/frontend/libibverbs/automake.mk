@@ -88,6 +88,7 @@ pkglib_LTLIBRARIES += libpvrdma-ibverbs.la
 libpvrdma_ibverbs_la_CPPFLAGS = $(FE_CPPFLAGS) \
 	-DLIBC_BASE_VERSION=\"$(LIBC_BASE_VERSION)\"
 libpvrdma_ibverbs_la_SOURCES = \
+	lib/frontend/libc/fe-dlsym.c \
 	lib/frontend/libc/fe-malloc.c \
 	lib/frontend/libc/fe-mapping.c \
 	lib/frontend/libc/interpose.h \

@@ -18,6 +18,8 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
+#include "frontend/libc/interpose.h"
+
 /* Later architectures have had all of these since their first version. */
 #ifdef __x86_64__
 #define SINCE(VERSION) "GLIBC_" VERSION
@@ -30,7 +32,7 @@
             ".symver old_" #NAME ", " #NAME "@" SINCE(VERSION));        \
     TYPE old_##NAME PARAMS;                                             \
     TYPE new_##NAME PARAMS __asm__(#NAME);                              \
-    TYPE                                                                \
+    EARLY TYPE                                                          \
     new_##NAME PARAMS                                                   \
     {                                                                   \
         return old_##NAME ARGS;                                         \
@@ -46,8 +48,6 @@ FORWARD("2.3.3", int, dlinfo, (void *handle, int request, void *info),
         (handle, request, info))
 FORWARD("2.3.4", void *, dlmopen, (Lmid_t space, const char *file, int mode),
         (space, file, mode))
-FORWARD("2.2.5", void *, dlsym, (void *handle, const char *name),
-        (handle, name))
 FORWARD("2.2.5", void *, dlvsym,
         (void *handle, const char *name, const char *version),
         (handle, name, version))

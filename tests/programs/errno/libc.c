@@ -192,6 +192,7 @@ try_others(const char *file)
     ZERO(nftw, file, visit_more, 1, 0);
     ZERO(glob, file, 0, NULL, &found);
     ANY(dlopen, "libibverbs.so.1", RTLD_NOW);
+    ANY(dlsym, RTLD_NEXT, "munmap");
     ZERO(chdir, ".");
 }
 
