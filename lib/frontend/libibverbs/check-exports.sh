@@ -46,7 +46,7 @@ printf "%s@$base\n" brk free malloc_trim realloc sbrk \
     ioctl madvise mmap mmap64 mprotect mremap munmap shmdt >>"$tmp/expected"
 echo pkey_mprotect@GLIBC_2.27 >>"$tmp/expected"
 sort -o "$tmp/expected" "$tmp/expected"
-nm -D --defined-only --with-symbol-versions "$module" \
+nm -D --defined-only --extern-only --with-symbol-versions "$module" \
     | awk '$2 != "A" && $3 !~ /_llvm_pr|^lprof/ { print $3 }' \
     | sort >"$tmp/exported"
 if ! diff -u "$tmp/expected" "$tmp/exported" >"$tmp/diff"; then
