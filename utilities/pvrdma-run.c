@@ -233,12 +233,10 @@ prepend(const char *name, const char *item)
     free(list);
 }
 
-/* Puts the front end first in LD_PRELOAD.  The runtime of a program's
- * sanitizer must come after it: its munmap() and the like would pass the front
- * end by, and ThreadSanitizer finds the front end's suppressions only from
- * behind. */
+/* Puts the front end first in LD_PRELOAD, and so before the runtime of a
+ * program's sanitizer, which finds the front end's defaults only there. */
 static void
-set_preload(const struct elf_info *program)
+set_preload(void)
 {
     char *path = front_end_find();
     struct elf_info info;
@@ -256,12 +254,9 @@ set_preload(const struct elf_info *program)
               "colon in it", path);
     }
 
-    /* A sanitized front end needs its runtime before the C library.  Unless
-     * the program starts that runtime, another library's constructor may call
-     * the front end too early, so the runtime must then get those calls. */
-    bool runtime_is_first = !program->sanitizer[0];
-    prepend("LD_PRELOAD", runtime_is_first ? path : info.sanitizer);
-    prepend("LD_PRELOAD", runtime_is_first ? info.sanitizer : path);
+    /* A sanitized front end cannot run before its runtime has started. */
+    prepend("LD_PRELOAD", path);
+    prepend("LD_PRELOAD", info.sanitizer);
     prepend("ASAN_OPTIONS", "verify_asan_link_order=0");
     free(path);
 }
@@ -340,19 +335,21 @@ check_program(const char *name, const struct elf_info *info)
     }
 }
 
-/* Fills '*info' for the program 'file', and checks it unless 'force' is true.
- * Any script is accepted, because the programs that it starts have the
- * devices. */
+/* Warns if the program 'file' can find no device, and checks it unless 'force'
+ * is true.  Any script is accepted, because the programs that it starts have
+ * the devices. */
 static void
-inspect_program(const char *file, bool force, struct elf_info *info)
+inspect_program(const char *file, bool force)
 {
-    if (elf_info_read(file, info) || !info->is_elf) {
+    struct elf_info info;
+
+    if (elf_info_read(file, &info) || !info.is_elf) {
         return;
     }
     if (!force) {
-        check_program(file, info);
+        check_program(file, &info);
     }
-    if (info->embeds_verbs) {
+    if (info.embeds_verbs) {
         tool_log("%s has libibverbs linked in statically, and will find no "
                  "device; link it with the shared libibverbs", file);
     }
@@ -434,7 +431,6 @@ parse_options(int argc, char *argv[], struct options *o)
 int
 main(int argc, char *argv[])
 {
-    struct elf_info info = { .is_elf = false };
     struct options options;
 
     tool_name = "pvrdma-run";
@@ -455,9 +451,9 @@ main(int argc, char *argv[])
 
     char *file = find_program(*command);
     if (file) {
-        inspect_program(file, options.force, &info);
+        inspect_program(file, options.force);
     }
-    set_preload(&info);
+    set_preload();
     if (setenv("PVRDMA_PORTS", ports, 1)) {
         fatal(EXIT_OURS, "out of memory");
     }
