@@ -548,6 +548,7 @@ main(int argc, char *argv[])
     if (error) {
         VLOG_FATAL("epoll: %s", ovs_strerror(error));
     }
+    session_keep_spare();
     observers_init();
     char *problem = registry_init(ovs_rundir());
     if (problem) {

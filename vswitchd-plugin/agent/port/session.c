@@ -398,8 +398,8 @@ refuse_with_spare(struct port *port)
 }
 
 /* Sets a descriptor aside for refusals, unless there is one. */
-static void
-keep_spare(void)
+void
+session_keep_spare(void)
 {
     if (spare_fd < 0) {
         spare_fd = eventfd(0, EFD_CLOEXEC);
@@ -802,7 +802,7 @@ socket_ready(struct event_source *source, uint32_t events)
 void
 session_wait(void)
 {
-    keep_spare();
+    session_keep_spare();
     if (!ovs_list_is_empty(&dead_sessions) || !ovs_list_is_empty(&floods)) {
         poll_immediate_wake();
     }

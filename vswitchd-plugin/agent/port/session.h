@@ -140,6 +140,7 @@ void session_violation(struct session *, const char *format, ...)
     OVS_PRINTF_FORMAT(2, 3);
 void session_reap(void);
 void session_wait(void);
+void session_keep_spare(void);
 
 bool session_may_hold_tcp(const struct session *);
 bool session_is_trusted_vm(const struct session *);
