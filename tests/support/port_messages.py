@@ -130,6 +130,8 @@ class Guest(Endpoint):
         while self.notices:
             kind, _, status, body, fds = self.notices.pop(0)
             name = self.NAMES.get(kind, kind)
+            if name == 'answer' and not body[12]:
+                continue        # Without a reason: a timer has ended a rest.
             if name == 'cm':
                 status, = struct.unpack_from('=I', body, 68)
             if kind in self.NAMES:
