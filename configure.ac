@@ -2,7 +2,7 @@
 # Copyright (c) 2026 The ovs-pvrdma authors.
 
 AC_PREREQ([2.69])
-AC_INIT([ovs-pvrdma], [0.9.0])
+AC_INIT([ovs-pvrdma], [0.10.0])
 AC_CONFIG_SRCDIR([lib/wire/port-msg.h])
 AC_CONFIG_AUX_DIR([build-aux])
 AC_CONFIG_MACRO_DIRS([m4])

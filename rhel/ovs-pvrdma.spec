@@ -13,7 +13,7 @@
 %global _lto_cflags %{nil}
 
 Name:           ovs-pvrdma
-Version:        0.9.0
+Version:        0.10.0
 Release:        1%{?dist}
 Summary:        Para-virtual RDMA for Open vSwitch
 License:        Apache-2.0
@@ -180,6 +180,9 @@ done
 %{_mandir}/man1/pvrdma-run.1*
 
 %changelog
+* Sat Jan 09 2027 The ovs-pvrdma authors <ovs-pvrdma@example.org> - 0.10.0-1
+- Release 0.10.0; see NEWS.
+
 * Tue Jan 05 2027 The ovs-pvrdma authors <ovs-pvrdma@example.org> - 0.9.0-1
 - Release 0.9.0; see NEWS.
 

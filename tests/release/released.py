@@ -10,7 +10,7 @@ import zlib
 
 from runner import Failure, Skip
 
-LAST = 'db29f40e03bac411c572f894a4c038925822baab'
+LAST = '0bef2674fa4998a2688e9ad7294e1cc00ee04607'
 
 # What a host runs; no tests.
 TARGETS = ['libpvrdma-ibverbs.la', 'utilities/pvrdma-cluster',
