@@ -37,6 +37,8 @@ libpvrdma_base_la_SOURCES = \
 	lib/base/selinux.h \
 	lib/base/spinlock.h \
 	lib/base/syscalls.h \
+	lib/base/tcp-abort.c \
+	lib/base/tcp-abort.h \
 	lib/base/tcp-silence.c \
 	lib/base/tcp-silence.h \
 	lib/base/text.c \
@@ -311,6 +313,8 @@ libpvrdma_la_SOURCES = \
 	lib/verbs/server.h \
 	lib/verbs/srq.c \
 	lib/verbs/srq.h \
+	lib/verbs/stop.c \
+	lib/verbs/stop.h \
 	lib/verbs/stream-set.c \
 	lib/verbs/stream-set.h \
 	lib/verbs/strict.c \
@@ -320,6 +324,8 @@ libpvrdma_la_SOURCES = \
 	lib/verbs/turn.c \
 	lib/verbs/turn.h \
 	lib/verbs/volley.h \
+	lib/verbs/withdrawal.c \
+	lib/verbs/withdrawal.h \
 	lib/verbs/wr.h
 
 # RoCEv2.  It is apart so that only its users depend on libdeflate.

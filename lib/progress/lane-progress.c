@@ -33,6 +33,10 @@ handle_no_qp(struct lane *lane, struct chan_hdr hdr, struct cq_poller *poller)
     uint32_t peer_qpn = chan_qpn(hdr.w0);
     unsigned int binding = chan_binding(hdr);
 
+    if (peer_qpn == STOP_PROBE_QPN && binding) {
+        withdrawal_echoed(&lane->withdrawal, binding, clock_now_ns());
+        return;
+    }
     for (uint32_t i = 0; i <= lane->map.mask; i++) {
         struct qp *qp = lane->map.slots[i];
         if (qp && qp->peer_qpn == peer_qpn

@@ -74,6 +74,7 @@ lane_stream_resume(struct lane *lane)
     atomic_store_explicit(&lane->stream.is_silent, false,
                           memory_order_relaxed);
     lane->stream.lost_ns = 0;
+    withdrawal_end_stream(&lane->withdrawal);
     lane->partial_qp = NULL;
     lane->unknown = false;
     for (uint32_t i = 0; i <= lane->map.mask; i++) {
@@ -185,6 +186,7 @@ lane_stream_run_timers(struct lane *lane, uint64_t now_ns)
         return;
     }
     look_for_silence(lane, now_ns);
+    stop_run_lane(lane, now_ns);
 
     const struct stall stall = find_stall(lane, now_ns);
     bool any = ud_lane_stalled(lane, now_ns);
@@ -192,7 +194,7 @@ lane_stream_run_timers(struct lane *lane, uint64_t now_ns)
         struct qp *qp = lane->map.slots[i];
         any = (qp && requester_stalled(qp, &stall, now_ns)) || any;
     }
-    if (any || !s->busy_ns) {
+    if (any || withdrawal_is_open(&lane->withdrawal) || !s->busy_ns) {
         s->busy_ns = now_ns;
     }
     s->watched = now_ns - s->busy_ns < LINGER_NS;

@@ -84,6 +84,7 @@ answer_at_once(struct qp *qp, enum chan_op op, uint32_t psn,
         return false;
     }
     lane->sent_last = true;
+    qp->resp.has_replied = true;
     qp->resp.acked = psn;
     return true;
 }
@@ -548,6 +549,7 @@ send_response(struct qp *qp, struct lane *lane)
     uint64_t ext = reply->result;
     bool is_duplicate = qp_has_packets(qp) && reply->repeated;
 
+    qp->resp.has_replied = true;
     qp_flow(qp)->msn = reply->msn;
     t->flow = qp_flow(qp);
     int error = size ? send_memory(qp, t, reply, hdr, size)

@@ -6,7 +6,7 @@
 
 /* The inside of a lane over a stream.
  *
- *     tcp.c       open, resume, close, socket options, silence
+ *     tcp.c       open, resume, cut, close, socket options, silence
  *     tcp-rx.c    from the stream to messages
  *     tcp-tx.c    from messages to the stream
  *
@@ -101,6 +101,8 @@ struct tcp_lane {
     int error;                  /* Why nothing more comes; 0: it may. */
     int tx_error;               /* Why nothing more goes out. */
     bool is_paused;             /* See tcp_lane_pause(). */
+    bool is_cut;                /* See transport_ops. */
+    bool had_packets;           /* What tcp_abort() has returned at the cut. */
     struct tcp_rx rx;
     struct tcp_tx tx;
     struct tcp_silence silence;

@@ -10,12 +10,15 @@
 #include "transport/tcp-private.h"
 
 #include <errno.h>
+#include <linux/sockios.h>
 #include <linux/tcp.h>
 #include <netinet/in.h>
 #include <stdlib.h>
+#include <sys/ioctl.h>
 
 #include "base/clock.h"
 #include "base/syscalls.h"
+#include "base/tcp-abort.h"
 
 #if __BYTE_ORDER__ != __ORDER_LITTLE_ENDIAN__
 #error "Extensions go out as they lie in memory: little-endian."
@@ -26,10 +29,6 @@
 #define KEEP_IDLE_S 10
 #define KEEP_INTERVAL_S 3
 #define KEEP_COUNT 3
-
-/* Rounds of reading what nobody wants before we close: with unread bytes TCP
- * would reset the connection, and what we sent last might not arrive. */
-#define CLOSE_ROUNDS 64
 
 static void
 set_option(int fd, int level, int option, int value)
@@ -62,6 +61,7 @@ set_options(int fd)
     set_option(fd, IPPROTO_TCP, TCP_KEEPIDLE, KEEP_IDLE_S);
     set_option(fd, IPPROTO_TCP, TCP_KEEPINTVL, KEEP_INTERVAL_S);
     set_option(fd, IPPROTO_TCP, TCP_KEEPCNT, KEEP_COUNT);
+    tcp_abort_on_close(fd);
     return true;
 }
 
@@ -82,7 +82,7 @@ start(struct tcp_lane *lane, int fd)
     lane->is_tcp = set_options(fd);
     lane->one_way = 0;
     lane->error = lane->tx_error = 0;
-    lane->is_paused = false;
+    lane->is_paused = lane->is_cut = false;
     lane->up.heard = false;
     tcp_silence_start(&lane->silence, fd);
     tcp_rx_reset(lane);
@@ -90,18 +90,50 @@ start(struct tcp_lane *lane, int fd)
     lane->tx.offset = 0;
 }
 
-/* Ends the stream, for both ends, whoever else has a copy of it. */
+/* Ends the stream, for both ends, whoever else has a copy of it.  A relay
+ * aborts its own stream when ours ends. */
+static void
+tcp_cut(struct transport_lane *lane_)
+{
+    struct tcp_lane *lane = tcp_lane_cast(lane_);
+
+    if (lane->is_cut) {
+        return;
+    }
+    if (lane->is_tcp) {
+        lane->had_packets = tcp_abort(lane->fd);
+    } else {
+        shutdown(lane->fd, SHUT_WR);
+    }
+    lane->is_cut = true;
+    lane->tx_error = ECONNABORTED;
+    lane->up.quiet = false;
+    tcp_tx_reset(lane);
+}
+
+/* A relay does not say what it holds.  It closes its end when that is
+ * nothing. */
+static bool
+tcp_holds(struct transport_lane *lane_)
+{
+    const struct tcp_lane *lane = tcp_lane_cast(lane_);
+    struct pollfd relay = { .fd = lane->fd };
+    int n_queued = 0;
+
+    if (!lane->is_tcp) {
+        return sys_poll(&relay, 1, 0) != 1;
+    }
+    if (lane->is_cut) {
+        return lane->had_packets && tcp_abort_has_packets(lane->fd);
+    }
+    return lane->tx.bytes || ioctl(lane->fd, SIOCOUTQ, &n_queued) || n_queued;
+}
+
 static void
 end(struct tcp_lane *lane)
 {
     tcp_push(&lane->up);
-    shutdown(lane->fd, SHUT_WR);
-    for (int i = 0; i < CLOSE_ROUNDS; i++) {
-        if (sys_recv(lane->fd, lane->rx.buf, TCP_RX_SIZE,
-                     TCP_RECV_FLAGS) <= 0) {
-            break;
-        }
-    }
+    tcp_cut(&lane->up);
     sys_close(lane->fd);
 }
 
@@ -199,6 +231,8 @@ static const struct transport_ops tcp_ops = {
     .ring = tcp_nothing,
     .resume = tcp_resume,
     .silent = tcp_silent,
+    .holds = tcp_holds,
+    .cut = tcp_cut,
     .close = tcp_close,
 };
 

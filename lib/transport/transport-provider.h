@@ -187,6 +187,13 @@ struct transport_ops {
     int (*resume)(struct transport_lane *, int fd);
     uint64_t (*silent)(struct transport_lane *, uint64_t now_ns);
 
+    /* For streams only; NULL otherwise.  holds() returns true if a message
+     * that send() has accepted may still leave this host.  cut() drops those
+     * and ends the stream, but holds() may stay true for some seconds.
+     * resume() and close() cut the stream too. */
+    bool (*holds)(struct transport_lane *);
+    void (*cut)(struct transport_lane *);
+
     void (*close)(struct transport_lane *);
 };
 

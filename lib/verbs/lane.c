@@ -66,6 +66,7 @@ lane_set_transport(struct lane *lane, struct transport_lane *transport)
                                           : &memcpy_pace;
         lane->epoch++;
     }
+    withdrawal_end_stream(&lane->withdrawal);
     lane->n_missing = 0;
     lane->may_lose = transport && transport->may_lose;
     atomic_store_explicit(&lane->next, transport ? transport->next : 0,

@@ -39,6 +39,7 @@
 #include "verbs/room.h"
 #include "verbs/server.h"
 #include "verbs/volley.h"
+#include "verbs/withdrawal.h"
 #include "wire/chan-msg.h"
 
 struct bypass;
@@ -324,6 +325,8 @@ struct lane {
     uint64_t blocked_ns;        /* Since when the head waits for a QP, or 0. */
     uint32_t blocked_heard;     /* 'n_heard' at that time. */
     uint32_t blocked_qpn;       /* The QP that the head names. */
+
+    struct withdrawal withdrawal;       /* Guarded by 'lock'. */
 };
 
 /* Visits of a lane that seems to have nothing between two real ones. */

@@ -295,6 +295,7 @@ qp_set_error(struct qp *qp, struct cq_poller *poller)
     if (qp->bound == QP_OFFLOADED) {
         qp_executor(qp)->seal(qp, poller);
     }
+    stop_begin(qp, false);
     qp_set_state(qp, QPS_ERR);
     spin_lock(&qp->rq->lock);   /* Who posts a receive now sees the state... */
     spin_unlock(&qp->rq->lock); /* ...or we see the receive. */
@@ -323,6 +324,7 @@ enter_state(struct qp *qp, uint8_t from, uint8_t to, uint32_t mask)
         qp_executor(qp)->modify(qp, from, to, mask);
     }
     if (to == QPS_RESET) {
+        stop_begin(qp, false);
         qp_set_state(qp, QPS_RESET);
         atomic_store(&qp->awaited_psn, QP_NO_PSN);
         sq_reset(qp);
@@ -366,6 +368,13 @@ take_back(struct qp *qp)
     qp_unlock(qp);
 }
 
+static bool
+is_stop(const struct qp_attr *attr, uint32_t mask)
+{
+    return mask & QP_STATE
+           && (attr->state == QPS_ERR || attr->state == QPS_RESET);
+}
+
 /* Does the part of qp_modify() that needs no agent.  Returns EINPROGRESS if
  * 'qp' has asked for a path and the caller is to wait for the answer. */
 static int
@@ -383,8 +392,7 @@ modify(struct qp *qp, const struct qp_attr *attr, uint32_t mask)
          * device. */
         thread_sched_outrank_caller(device->thread);
     }
-    if (mask & QP_STATE
-        && (attr->state == QPS_ERR || attr->state == QPS_RESET)) {
+    if (is_stop(attr, mask)) {
         ENGINES_CALL(device, objects.qp_stopping, qp);
     }
     qp_lock(qp);
@@ -467,7 +475,7 @@ await_path(struct control_op *op, const void *qp_)
 }
 
 /* Changes the attributes of 'qp' that 'mask' (enum qp_attr_mask) selects, and
- * with QP_STATE its state.
+ * with QP_STATE its state.  Waits until a stop is complete (stop.h).
  *
  * Returns 0; EINVAL if the transition, the attributes for it or a value are
  * illegal; EIO; in native mode, to RTR, the errno for which there is no path
@@ -478,12 +486,24 @@ qp_modify(struct qp *qp, const struct qp_attr *attr, uint32_t mask)
     int error = modify(qp, attr, mask);
     void *unused;
 
+    if (!error && is_stop(attr, mask)) {
+        stop_await(qp);
+    }
     return error != EINPROGRESS
            ? error : control_wait(qp->device, await_path, qp, &unused);
 }
 
-/* The same without waiting: the result goes to op->done().  Until then 'qp'
- * must be neither modified nor destroyed. */
+/* Moves 'qp' to 'state', ERR or RESET, and leaves stop_run() to the caller.
+ * Returns as qp_modify(). */
+int
+qp_stop(struct qp *qp, enum qp_state state)
+{
+    return modify(qp, &(struct qp_attr) { .state = state }, QP_STATE);
+}
+
+/* As qp_modify() without waiting: the result goes to op->done().  Until then
+ * 'qp' must be neither modified nor destroyed.  After a stop, stop_run() is
+ * left to the caller. */
 void
 qp_modify_async(struct qp *qp, const struct qp_attr *attr, uint32_t mask,
                 struct control_op *op)

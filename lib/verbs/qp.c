@@ -328,6 +328,11 @@ leave_lane(struct qp *qp, bool keep)
         qp_executor(qp)->leave_path(qp, keep);
         qp->sq.fail_status = 0;       /* It will again. */
     }
+    if (keep) {
+        stop_note_leaving(qp);
+    } else {
+        stop_begin(qp, false);
+    }
     qp->engine->leave_path(qp, keep);
     lane_settle(lane);
     struct lane_gone gone = lane->gone;
@@ -373,7 +378,7 @@ qp_detach(struct qp *qp)
 
 /* Destroys 'qp', after calls in progress on it; takes NULL.  Its outstanding
  * work requests do not complete, and completions that nobody has polled are
- * gone.  Returns 0 or EIO. */
+ * gone.  Waits until the stop is complete (stop.h).  Returns 0 or EIO. */
 int
 qp_destroy(struct qp *qp)
 {
@@ -402,6 +407,7 @@ qp_destroy(struct qp *qp)
     pthread_mutex_unlock(&device->mutex);
     qp_close(qp);
     mw_forget_qp(qp);
+    stop_await(qp);
 
     free_qp(qp);
     return 0;

@@ -41,6 +41,7 @@
 #include "verbs/engine.h"
 #include "verbs/lane.h"
 #include "verbs/room.h"
+#include "verbs/stop.h"
 #include "verbs/turn.h"
 #include "verbs/wr.h"
 
@@ -260,6 +261,7 @@ struct responder {
     bool again;                 /* An ACK is due, even if it says nothing
                                  * new. */
     bool mark_reported;         /* The agent was sent the last mark. */
+    bool has_replied;           /* A response has gone out: see stop.h. */
     struct list ack_node;       /* In 'ack_list': see responder_owes(). */
 
     /* The message under way. */
@@ -346,6 +348,7 @@ struct qp {
 
     struct ud *ud;              /* UD's own; else NULL.  Immutable. */
     struct arrival arrival;
+    struct stop stop;
 };
 
 /* READs and atomic operations outstanding per QP and direction, at most. */
@@ -366,6 +369,7 @@ void qp_create_async(struct pd *, const struct qp_init *,
                      struct control_op *);
 int qp_destroy(struct qp *);
 int qp_modify(struct qp *, const struct qp_attr *, uint32_t mask);
+int qp_stop(struct qp *, enum qp_state);
 void qp_modify_async(struct qp *, const struct qp_attr *, uint32_t mask,
                      struct control_op *);
 const char *qp_modify_fault(struct qp *, const struct qp_attr *,

@@ -79,6 +79,9 @@ sq_fail_because(struct qp *qp, unsigned int status, unsigned int vendor_err,
                 struct cq_poller *poller)
 {
     failure_record(qp, status, cause);  /* Before the program can end. */
+    if (qp->type == QP_RC) {
+        stop_begin(qp, status == WC_RETRY_EXC_ERR);
+    }
     lane_reclaim(qp_lane(qp), qp);      /* Its buffers may be used again. */
     if (qp->sq.tail != qp->sq.head) {
         explain_send(qp, sq_entry(qp, qp->sq.tail), status,

@@ -108,6 +108,7 @@ CONFORMANCE_SOURCES = \
 	tests/conformance/path/path.c \
 	tests/conformance/path/path-back.c \
 	tests/conformance/path/path-hca.c \
+	tests/conformance/path/stops.c \
 	tests/conformance/path/stream.c \
 	tests/conformance/harness/traffic.c \
 	tests/conformance/harness/traffic.h \

@@ -59,6 +59,7 @@ close_pair(const struct relay_pair *pair)
 {
     for (size_t i = 0; pair && i < N_PAIRS; i++) {
         if (pairs[i] == pair) {
+            relay_pair_end(epoll_fd, pairs[i], 0);
             relay_pair_destroy(pairs[i]);
             close(ends[i][0].fd);
             close(ends[i][1].fd);

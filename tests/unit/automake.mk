@@ -99,6 +99,7 @@ tests_unit_test_core_SOURCES = \
 	tests/unit/verbs/test-deferral.c \
 	tests/unit/verbs/test-lane.c \
 	tests/unit/verbs/test-server.c \
+	tests/unit/verbs/test-withdrawal.c \
 	tests/unit/progress/test-waiter.c \
 	tests/unit/transport/test-memcpy.c \
 	tests/unit/hca/test-shadow-slot.c \

@@ -32,6 +32,7 @@ main(void)
     test_add_lane();
     test_add_deferral();
     test_add_server();
+    test_add_withdrawal();
     test_add_waiter();
     test_add_memcpy();
     test_add_shadow_slot();

@@ -23,5 +23,6 @@ void test_add_tcp_sleep(void);
 void test_add_server(void);
 void test_add_waiter(void);
 void test_add_wire(void);
+void test_add_withdrawal(void);
 
 #endif /* tests/unit/test-core.h */

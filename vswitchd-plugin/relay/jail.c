@@ -15,6 +15,7 @@
 #include <stdlib.h>
 #include <sys/mman.h>
 #include <sys/prctl.h>
+#include <sys/socket.h>
 #include <unistd.h>
 
 #define N_ELEMENTS(ARRAY) (sizeof (ARRAY) / sizeof (ARRAY)[0])
@@ -27,7 +28,7 @@
 static const char *const plain_calls[] = {
     /* The agent's connection, the streams and their pipes. */
     "accept4", "close", "getsockopt", "pipe2", "recvmsg", "setsockopt",
-    "splice", "write",
+    "shutdown", "splice", "write",
 
     /* Waiting, time and the stall guard. */
     "clock_gettime", "clock_gettime64", "epoll_ctl", "epoll_pwait",
@@ -48,6 +49,7 @@ static const struct {
     uint32_t mask;
     uint32_t value;
 } masked_calls[] = {
+    { "connect", 2, UINT32_MAX, sizeof(sa_family_t) },  /* tcp_abort(). */
     { "fcntl", 1, UINT32_MAX, F_SETFL },
     { "fcntl", 1, UINT32_MAX, F_SETPIPE_SZ },
     { "fcntl64", 1, UINT32_MAX, F_SETFL },

@@ -183,8 +183,10 @@ receive_message(void)
 static void
 end_pair(struct relay_pair *pair)
 {
-    list_remove(&pair->node);
-    relay_pair_destroy(pair);
+    if (relay_pair_end(epoll_fd, pair, clock_now_ns())) {
+        list_remove(&pair->node);
+        relay_pair_destroy(pair);
+    }
 }
 
 /* Handles what happened.  A pair that is over is destroyed at the end, since

@@ -96,8 +96,9 @@ lack_ns(struct relay_cap *cap)
            ? (MIN_READ - cap->tokens) / cap->bytes_per_ns : 0;
 }
 
-static void
-leave_line(struct relay_share *share)
+/* Ends the wait of 'share', if it has one. */
+void
+relay_share_leave_line(struct relay_share *share)
 {
     list_remove(&share->node);
     if (list_is_empty(&share->cap->line)) {
@@ -113,7 +114,7 @@ relay_cap_next_ready(void)
         if (lack_ns(cap) <= 0) {
             cap->served = LIST_ELEMENT(cap->line.next, struct relay_share,
                                        node);
-            leave_line(cap->served);
+            relay_share_leave_line(cap->served);
             return cap->served;
         }
     }
@@ -164,7 +165,7 @@ relay_share_uninit(struct relay_share *share)
 {
     struct relay_cap *cap = share->cap;
 
-    leave_line(share);
+    relay_share_leave_line(share);
     if (!--cap->n_shares) {
         list_remove(&cap->node);
         free(cap);

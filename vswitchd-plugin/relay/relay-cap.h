@@ -35,6 +35,7 @@ struct relay_share *relay_cap_next_ready(void);
 int relay_cap_timeout_ms(int timeout_ms);
 
 int relay_share_init(struct relay_share *, uint64_t port);
+void relay_share_leave_line(struct relay_share *);
 void relay_share_uninit(struct relay_share *);
 size_t relay_share_allow(struct relay_share *);
 void relay_share_sent(struct relay_share *, size_t n);

@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "base/clock.h"
+#include "base/tcp-abort.h"
 #include "common/stall-guard.h"
 
 /* Asked for of each large pipe; less works too. */
@@ -88,19 +89,9 @@ relay_pair_destroy(struct relay_pair *pair)
     free(pair);
 }
 
-/* Watches side 'i' of 'pair' for what it can do now: be read while its flow's
- * pipe can take more, be written while the other's is not empty.  If it can do
- * neither, nothing that happens to it matters until its pipe is emptied: epoll
- * would tell of its end again and again. */
 static void
-watch(int epoll_fd, struct relay_pair *pair, int i)
+set_events(int epoll_fd, struct relay_pair *pair, int i, uint32_t events)
 {
-    const struct relay_flow *from = &pair->flows[i];
-    const struct relay_flow *to = &pair->flows[!i];
-    bool reads = !from->ended && !from->full && from->n_bytes < PIPE_SIZE / 2
-                 && !(i == RELAY_GUEST && relay_share_waits(&pair->share));
-    uint32_t events = (reads ? EPOLLIN : 0) | (to->n_bytes ? EPOLLOUT : 0);
-
     if (events != pair->events[i]) {
         struct epoll_event event = { .events = events,
                                      .data.ptr = &pair->sides[i] };
@@ -109,6 +100,24 @@ watch(int epoll_fd, struct relay_pair *pair, int i)
                   pair->fds[i], &event);
         pair->events[i] = events;
     }
+}
+
+/* Watches side 'i' of 'pair' for what it can do now: be read while its flow's
+ * pipe can take more, be written while the other's is not empty.  If the other
+ * host's can do neither, nothing that happens to it matters until its pipe is
+ * emptied: epoll would tell of its end again and again.  The guest's end
+ * always matters. */
+static void
+watch(int epoll_fd, struct relay_pair *pair, int i)
+{
+    const struct relay_flow *from = &pair->flows[i];
+    const struct relay_flow *to = &pair->flows[!i];
+    bool reads = !from->ended && !from->full && from->n_bytes < PIPE_SIZE / 2
+                 && !(i == RELAY_GUEST && relay_share_waits(&pair->share));
+
+    set_events(epoll_fd, pair, i,
+               (reads ? EPOLLIN : 0) | (to->n_bytes ? EPOLLOUT : 0)
+               | (i == RELAY_GUEST ? EPOLLRDHUP : 0));
 }
 
 /* Makes a pair of 'fds', the stream to the other host and the guest's, which
@@ -156,6 +165,7 @@ relay_pair_create(int epoll_fd, const int fds[2], uint64_t port,
     }
     list_init(&pair->node);
     tcp_silence_start(&pair->silence, fds[0]);
+    tcp_abort_on_close(fds[0]);
     *pairp = pair;
     return 0;
 }
@@ -227,16 +237,16 @@ drain(struct relay_flow *flow, int fd)
     return true;
 }
 
-/* 'events' happened to 'side'.  Returns false if its pair has to be
- * destroyed. */
+/* 'events' happened to 'side'.  Returns false if its pair has to
+ * end. */
 bool
 relay_pair_run(int epoll_fd, struct relay_side *side, uint32_t events)
 {
     struct relay_pair *pair = side->pair;
     int i = side->index;
-    bool ok = true;
+    bool ok = !(events & EPOLLRDHUP);
 
-    if (events & (EPOLLIN | EPOLLHUP | EPOLLERR)) {
+    if (ok && events & (EPOLLIN | EPOLLHUP | EPOLLERR)) {
         ok = read_side(pair, i, events);
     }
     /* What has just come most often can go at once. */
@@ -254,12 +264,38 @@ relay_pair_run(int epoll_fd, struct relay_side *side, uint32_t events)
     return ok;
 }
 
-/* Is the other host still there?  Returns false if 'pair' has to be destroyed.
- * Sets '*busy' if something is on its way there, so that somebody has to look
+/* Passes on what can go at once, and aborts the TCP stream.  Returns true if
+ * 'pair' is to be destroyed now.  Otherwise the host still has packets of it,
+ * and the caller calls relay_pair_look() until that fails, and then this
+ * function again. */
+bool
+relay_pair_end(int epoll_fd, struct relay_pair *pair, uint64_t now_ns)
+{
+    if (pair->give_up_ns) {
+        return true;
+    }
+    for (int i = 0; i < 2; i++) {
+        read_side(pair, i, 0);
+        drain(&pair->flows[i], pair->fds[!i]);
+        set_events(epoll_fd, pair, i, 0);
+    }
+    relay_share_leave_line(&pair->share);
+    pair->give_up_ns = now_ns + TCP_ABORT_RELEASE_MS * CLOCK_NS_PER_MS;
+    return !tcp_abort(pair->fds[0]);
+}
+
+/* Is the other host still there?  Returns false if 'pair' has to end.  Sets
+ * '*busy' if something is on its way there, so that somebody has to look
  * again soon. */
 bool
 relay_pair_look(struct relay_pair *pair, uint64_t now_ns, bool *busy)
 {
+    if (pair->give_up_ns) {
+        *busy = true;
+        return now_ns < pair->give_up_ns
+               && tcp_abort_has_packets(pair->fds[0]);
+    }
+
     uint64_t silent_ns = tcp_silence_look(&pair->silence, pair->fds[0],
                                           now_ns);
 

@@ -12,8 +12,11 @@
  *
  * Bytes move by splice(2), without passing through this process's memory.  A
  * flow reads only while its pipe has room, so who does not read holds up its
- * own pair alone.  As soon as one stream ends, both do, after what was under
- * way: to an endpoint half a stream is of no use.
+ * own pair alone.  As soon as one stream ends, both do: to an endpoint half a
+ * stream is of no use.  A guest gets what the other host has sent.  Its own
+ * bytes go out only if they can at once, and the TCP stream is then aborted.
+ * The relay closes the guest's stream last, which tells the guest that none of
+ * its bytes leaves the host any more (verbs/withdrawal.h).
  *
  * Linux limits the pipe memory of an unprivileged user (64 MiB by default), so
  * a flow borrows a large pipe only while it holds bytes.  When all large pipes
@@ -60,10 +63,12 @@ struct relay_pair {
     struct relay_flow flows[2]; /* flows[i] reads fds[i]. */
     struct relay_share share;   /* Limits flows[RELAY_GUEST]. */
     bool dead;
+    uint64_t give_up_ns;        /* Not 0: relay_pair_end() has said to wait. */
 };
 
 int relay_pair_create(int epoll_fd, const int fds[2], uint64_t port,
                       struct relay_pair **);
+bool relay_pair_end(int epoll_fd, struct relay_pair *, uint64_t now_ns);
 void relay_pair_destroy(struct relay_pair *);
 bool relay_pair_run(int epoll_fd, struct relay_side *, uint32_t events);
 bool relay_pair_look(struct relay_pair *, uint64_t now_ns, bool *busy);

@@ -187,6 +187,29 @@ hca_lane_silent(struct transport_lane *t, uint64_t now_ns)
     return 0;
 }
 
+/* The last messages before the switch may still be in the TCP stream. */
+static bool
+hca_lane_holds(struct transport_lane *t)
+{
+    struct hca_lane *hl = hca_lane_cast(t);
+
+    hca_lane_poll(hl);
+    return hl->tcp->ops->holds(hl->tcp)
+           || (!hl->is_cut
+               && (hl->tx.open || hl->tx.n_done != hl->tx.n_posted));
+}
+
+/* An adapter repeats a frame until its QP is in the error state. */
+static void
+hca_lane_cut(struct transport_lane *t)
+{
+    struct hca_lane *hl = hca_lane_cast(t);
+
+    hca_bulk_abort(hl);
+    hl->is_cut = !hca_qp_to_err(hl->qp);
+    hl->tcp->ops->cut(hl->tcp);
+}
+
 static bool
 hca_lane_pending(struct transport_lane *t)
 {
@@ -238,6 +261,8 @@ static const struct transport_ops hca_lane_ops = {
     .set_asleep = hca_lane_set_asleep,
     .ring = hca_lane_nothing,
     .silent = hca_lane_silent,
+    .holds = hca_lane_holds,
+    .cut = hca_lane_cut,
     .close = hca_lane_close,
 };
 

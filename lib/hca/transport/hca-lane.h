@@ -131,6 +131,7 @@ struct hca_lane {
     bool peer_wants_offers;
     struct transport_lane *tcp; /* Owned while this is the lane's transport. */
     bool hung_up;               /* The TCP stream has ended. */
+    bool is_cut;                /* The adapter sends nothing any more. */
     bool armed;                 /* Guarded by the device's mutex. */
 
     struct {

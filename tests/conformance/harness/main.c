@@ -153,6 +153,7 @@ static const struct {
     { "faults", fault_cases },
     { "partial", partial_cases },
     { "stream", stream_cases },
+    { "stops", stop_cases },
     { "sleep", sleep_cases, .not_vm = VM_NO_LANES },
     { "idle", idle_cases, .not_vm = VM_NO_LANES },
     { "path", path_cases, .not_by_roce = true },

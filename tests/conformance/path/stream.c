@@ -535,6 +535,7 @@ test_stream_silent_network(void)
     REQUIRE(conf_pair_more(&p, &patient, &opts));
     REQUIRE(!conf_write(patient.qa, 1, p.a->buf, 8, p.b, p.b->buf));
     REQUIRE(conf_expect(p.a, 1, WC_SUCCESS));
+    fake_agent_hold_streams(conf_agent, true);  /* The failure cuts it. */
     REQUIRE(conf_set_loopback(false));
     uint64_t start = clock_now_ns();
     bool ok = !conf_write(p.qa, 2, p.a->buf, 8, p.b, p.b->buf)
@@ -543,6 +544,7 @@ test_stream_silent_network(void)
               && clock_now_ns() - start >= 4 * 67 * CLOCK_NS_PER_MS
               && fails_in_its_time(&p, &hasty);
     bool is_up = conf_set_loopback(true);
+    fake_agent_hold_streams(conf_agent, false);
     REQUIRE(ok && is_up);
     REQUIRE(conf_expect(p.a, 3, WC_SUCCESS));
 }

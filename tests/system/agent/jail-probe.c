@@ -53,7 +53,7 @@ main(int argc, char *argv[])
     say("unlink", unlink(argv[1]));
     say("execve", execv(argv[1], no_arguments));
     say("socket", socket(AF_UNIX, SOCK_STREAM, 0) < 0);
-    say("connect", connect(fds[0], NULL, 0));
+    say("connect", connect(fds[0], NULL, sizeof(struct sockaddr)));
     say("fast open", send(fds[0], "", 1, MSG_FASTOPEN) < 0);
     say("kill", kill(self, 0));
     _exit(EXIT_SUCCESS);

@@ -122,8 +122,10 @@ tcp_stats_update(struct tcp_stats *s, int fd)
     uint32_t before = s->n_retransmissions;
     struct tcp_info info = { .tcpi_rtt = 0 };
 
+    /* An endpoint's abort clears the socket's figures. */
     if (s->cookie
-        && (fd >= 0 ? ask_socket(fd, &info) : ask_by_addresses(s, &info))) {
+        && (fd >= 0 ? ask_socket(fd, &info) : ask_by_addresses(s, &info))
+        && info.tcpi_total_retrans >= before) {
         s->rtt_us = info.tcpi_rtt;
         s->n_retransmissions = info.tcpi_total_retrans;
     }

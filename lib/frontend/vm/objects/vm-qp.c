@@ -176,8 +176,7 @@ vm_qp_fail_connected(struct vm_device *dev)
         qp->core->travels = false;
         if (vm_qp_state(qp) >= QPS_RTR && vm_qp_state(qp) != QPS_ERR) {
             interrupt_event(dev, EVENT_QP_FATAL, qp->up.handle);
-            qp_modify(qp->core, &(struct qp_attr) { .state = QPS_ERR },
-                      QP_STATE);
+            qp_stop(qp->core, QPS_ERR);
         }
     }
 }
@@ -186,14 +185,12 @@ vm_qp_fail_connected(struct vm_device *dev)
 void
 vm_qp_fail_broken(struct vm_device *dev)
 {
-    const struct qp_attr attr = { .state = QPS_ERR };
-
     for (uint32_t handle = 0; handle < dev->qps.size; handle++) {
         struct vm_qp *qp = vm_table_get(&dev->qps, handle);
 
         if (qp && qp->core && atomic_load(&qp->broken)
             && atomic_load(&qp->core->state) != QPS_ERR
-            && !qp_modify(qp->core, &attr, QP_STATE)) {
+            && !qp_stop(qp->core, QPS_ERR)) {
             vm_device_log(dev, "QP %#x: its ring has an impossible index or "
                           "no memory; it is in the error state",
                           qp->core->qpn);
@@ -553,8 +550,13 @@ vm_qp_hold_modify(struct vm_object *object)
     const struct vm_qp *qp = (struct vm_qp *) object;
     uint32_t state = vm_qp_state(qp);
 
-    return state == QPS_ERR || state == QPS_RESET
-           ? vm_stop_run(object->dev, qp->core->qpn) : 0;
+    if (state != QPS_ERR && state != QPS_RESET) {
+        return 0;
+    }
+
+    int fence_ms = vm_stop_run(object->dev, qp->core->qpn);
+    int stream_ms = stop_run(qp->core);
+    return stream_ms ? stream_ms : fence_ms;
 }
 
 /* A refusal goes into the response, so that the guest's verb says EINVAL. */
