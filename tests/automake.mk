@@ -51,6 +51,7 @@ TESTSUITE_AT = \
 	tests/system/lib/vm-dead-hosts.at \
 	tests/system/lib/vm-dhcp.at \
 	tests/system/lib/vm-migration.at \
+	tests/system/lib/vm-stops.at \
 	tests/system/lib/vm-succession.at \
 	tests/system/lib/vm-switch.at \
 	tests/system/lint.at \
@@ -198,6 +199,7 @@ TESTSUITE_HELPERS = \
 	tests/system/lib/vm-gateway.py \
 	tests/system/lib/vm-large.py \
 	tests/system/lib/vm-migration.py \
+	tests/system/lib/vm-stops.py \
 	tests/system/lib/vm-succession.py \
 	tests/system/multihost/central.py \
 	tests/system/multihost/fresh-start.py \

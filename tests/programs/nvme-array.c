@@ -19,7 +19,8 @@
  * data then, or as soon as two other writes have changed those blocks.
  *
  * No version (vm-nvme-version.h) may fall.  A write that was overtaken within
- * the array is dropped.  It is late if its queue still delivers after that.
+ * the array is dropped.  It is late if its queue still delivers after that, or
+ * if its capsule or data have come after the newer write was stored.
  * The file DISK.events gets a line for each write that is "held", and then
  * "stored" or "dropped", and for each that is "late". */
 
@@ -27,6 +28,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
+#include <poll.h>
 #include <pthread.h>
 #include <rdma/rdma_verbs.h>
 #include <sys/file.h>
@@ -38,8 +40,9 @@
 #include "vm-nvme-version.h"
 
 enum { MAX_ENTRIES = 128, DISK_SIZE = 512 << 10, MAX_IO = 128 << 10 };
-enum { BLOCK = 512 };
-enum { WRITE = 1, READ = 2, INLINE = 1, BAD_QUEUE_SIZE = 4 };
+enum { BLOCK = 512, N_BLOCKS = DISK_SIZE / BLOCK, TICK_MS = 250 };
+enum { WRITE = 1, READ = 2, BAD_QUEUE_SIZE = 4 };
+enum { INLINE = 1, KEYED_INVALIDATE = 0x4f };
 
 struct __attribute__((packed)) capsule {
     uint8_t opcode, flags;
@@ -60,6 +63,7 @@ struct queue {
     struct ibv_mr *mr, *data_mr;
     uint32_t n_entries;
     bool is_admin;
+    uint64_t earlier[N_BLOCKS]; /* Versions that the last message follows. */
     uint8_t data[MAX_IO];
     struct capsule capsules[];  /* Twice as many as entries. */
 };
@@ -67,14 +71,6 @@ struct queue {
 static uint8_t *disk;
 static pthread_mutex_t disk_mutex = PTHREAD_MUTEX_INITIALIZER;
 static int events_fd;
-
-static bool
-await_send(const struct queue *q, int result)
-{
-    struct ibv_wc wc;
-
-    return !result && rdma_get_send_comp(q->id, &wc) == 1 && !wc.status;
-}
 
 /* Returns 0 for data without a version. */
 static uint64_t
@@ -84,6 +80,48 @@ get_version(const uint8_t *data)
 
     memcpy(&version, data, sizeof version);
     return version.magic == NVME_VERSION_MAGIC ? version.number : 0;
+}
+
+/* Sleeps until 'cq' has an event, and notes the versions that were stored a
+ * whole tick before it.  A shorter time may be the array's own slowness. */
+static void
+watch_disk(struct queue *q, const struct ibv_cq *cq)
+{
+    struct pollfd event = { .fd = cq->channel->fd, .events = POLLIN };
+    uint64_t seen[N_BLOCKS];
+
+    for (bool has_seen = false; !poll(&event, 1, TICK_MS); has_seen = true) {
+        if (has_seen) {
+            memcpy(q->earlier, seen, sizeof seen);
+        }
+        for (size_t i = 0; i < N_BLOCKS; i++) {
+            seen[i] = get_version(disk + i * BLOCK);
+        }
+    }
+}
+
+/* Returns false if the queue has ended. */
+static bool
+await_completion(struct queue *q, struct ibv_cq *cq, struct ibv_wc *wc)
+{
+    int n = ibv_poll_cq(cq, 1, wc);
+
+    while (!n && !ibv_req_notify_cq(cq, 0) && !(n = ibv_poll_cq(cq, 1, wc))) {
+        if (disk) {
+            watch_disk(q, cq);
+        }
+        await_event(cq);
+        n = ibv_poll_cq(cq, 1, wc);
+    }
+    return n == 1 && !wc->status;
+}
+
+static bool
+await_send(struct queue *q, int result)
+{
+    struct ibv_wc wc;
+
+    return !result && await_completion(q, q->id->send_cq, &wc);
 }
 
 static void
@@ -127,7 +165,8 @@ store(struct queue *q, const struct capsule *c, uint8_t *at, size_t size)
     }
     pthread_mutex_unlock(&disk_mutex);
 
-    if (falls && ((c->type != INLINE && version < before)
+    if (falls && (version < q->earlier[c->block]
+                  || (c->type != INLINE && version < before)
                   || fetch(q, c, size))) {
         dprintf(events_fd, "late\n");
     }
@@ -163,6 +202,24 @@ await_capsule(struct queue *q, struct capsule *c)
                            q->mr);
 }
 
+/* Gives 'c' back to the receive queue, and sends its response. */
+static bool
+respond(struct queue *q, struct capsule *c, int flags)
+{
+    struct ibv_sge sge = { (uintptr_t) c->response, sizeof c->response,
+                           q->mr->lkey };
+    struct ibv_send_wr wr = {
+        .opcode = c->type == KEYED_INVALIDATE ? IBV_WR_SEND_WITH_INV
+                                              : IBV_WR_SEND,
+        .sg_list = &sge, .num_sge = 1, .send_flags = flags,
+        .invalidate_rkey = c->key,
+    };
+    struct ibv_send_wr *bad = NULL;
+
+    return await_capsule(q, c) && !ibv_post_send(q->id->qp, &wr, &bad)
+           && (!flags || await_send(q, 0));
+}
+
 static void
 pass_gate(const char *variable)
 {
@@ -182,8 +239,7 @@ serve(void *q_)
     struct queue *q = q_;
     struct ibv_wc wc;
 
-    for (size_t n = 1; rdma_get_recv_comp(q->id, &wc) == 1 && !wc.status;
-         n++) {
+    for (size_t n = 1; await_completion(q, q->id->recv_cq, &wc); n++) {
         struct capsule *c = (struct capsule *) (uintptr_t) wc.wr_id;
         bool is_io = disk && (c->opcode == READ || c->opcode == WRITE);
         int flags = n % q->n_entries ? 0 : IBV_SEND_SIGNALED;
@@ -193,10 +249,7 @@ serve(void *q_)
         }
         c->response[0] = 1;     /* The controller's id, or its readiness. */
         c->response[6] = c->id;
-        if ((is_io && !move_data(q, c)) || !await_capsule(q, c)
-            || rdma_post_send(q->id, NULL, c->response, sizeof c->response,
-                              q->mr, flags)
-            || (flags && !await_send(q, 0))) {
+        if ((is_io && !move_data(q, c)) || !respond(q, c, flags)) {
             break;
         }
     }
