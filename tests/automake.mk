@@ -144,6 +144,7 @@ TESTSUITE_HELPERS = \
 	tests/system/agent/released-state/0.6.0/stored.tar.xz \
 	tests/system/agent/released-state/0.7.0/stored.tar.xz \
 	tests/system/agent/released-state/0.8.0/stored.tar.xz \
+	tests/system/agent/released-state/0.9.0/stored.tar.xz \
 	tests/system/agent/released-state/README \
 	tests/system/agent/slow-database.py \
 	tests/system/agent/tls-versions.py \
@@ -182,6 +183,9 @@ TESTSUITE_HELPERS = \
 	tests/system/lib/released-vm/0.8.0/saved-3.tar.xz \
 	tests/system/lib/released-vm/0.8.0/saved-4.tar.xz \
 	tests/system/lib/released-vm/0.8.0/states.tar.xz \
+	tests/system/lib/released-vm/0.9.0/keeper.txt \
+	tests/system/lib/released-vm/0.9.0/saved-3.tar.xz \
+	tests/system/lib/released-vm/0.9.0/states.tar.xz \
 	tests/system/lib/released-vm/README \
 	tests/system/lib/vm-formats.py \
 	tests/system/lib/vm-print.py \
@@ -318,6 +322,8 @@ GUESTS = \
 	tests/attach/domain-0.4.0.xml \
 	tests/attach/domain-0.5.0.xml \
 	tests/attach/domain-0.6.0.xml \
+	tests/attach/domain-0.9.0.xml \
+	tests/attach/export-0.9.0 \
 	tests/attach/run \
 	tests/attach/sessions.py \
 	tests/attach/starts.py \

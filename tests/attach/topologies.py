@@ -207,6 +207,28 @@ def released_guard(bed):
         h1.sh('pvrdma-ctl --wait --end-traffic port-del dvs0 vm')
 
 
+@case('released-id', 'libvirt - a domain of 0.9.0 keeps its port',
+      after='join')
+def released_id(bed):
+    h1 = bed.h1
+    export = Path(__file__).with_name('export-0.9.0').read_text()
+    line = re.search(r'.* port vm .*\n', export)[0]
+    h1.sh('pvrdma-ctl --wait apply -', h1.sh('pvrdma-ctl export')
+          + re.sub(r'host=\S+', 'host=h1,*', line))
+    try:
+        h1.define(Path(__file__).with_name('domain-0.9.0.xml').read_text())
+        want(addresses(h1)['pvrdma'] == (127, 0), 'the device is elsewhere')
+        before = h1.sh('pvrdma-ctl export')
+        want('warning' not in h1.sh(ATTACH + 'vm'), 'a warning')
+        want_same(h1.sh('pvrdma-ctl export'), before)
+        h1.sh('pvrdma-ctl --wait --end-traffic port-del dvs0 vm')
+        h1.sh('pvrdma-ctl --wait port-add dvs0 vm host=h1')
+        h1.refuses('virsh start vm', 'another has its name')
+    finally:
+        h1.attempt('virsh -q "destroy vm; undefine vm"')
+        h1.sh('pvrdma-ctl --wait --end-traffic port-del dvs0 vm')
+
+
 @case('lost-nic', 'libvirt - a domain without its vmxnet3 is named',
       after='join')
 def lost_nic(bed):

@@ -11,7 +11,7 @@ from pathlib import Path
 
 import nvme_array
 import sample_guest
-from commands import appctl, ctl, stopped, wait_for
+from commands import appctl, ctl, wait_for
 from machines import fabric
 from played_vm import Vm
 from sample_guest import GID, PAGE, RAM_ADDR, RC
@@ -37,15 +37,20 @@ def connect_to_array(guest, array):
 
 
 def record_handover(rundir):
-    """A guest that stands still keeps its handover from ending."""
-    ctl('--wait=hosts port-add dvs0 vm host=h1 ip=10.9.0.9')
+    """A guest that does not reconnect keeps its handover from ending.  The
+    file of its port has an id and a host NQN."""
+    ctl('--wait=hosts port-add dvs0 vm host=h1 ip=10.9.0.9 -- '
+        f'native-add dvs0 {fabric.ARRAYS[1]} protocol=nvme')
     with Vm('pvrdma-vm', 'vm', '10.9.0.9', 'multipath', host='h1') as vm:
-        vm.run('add to=' + fabric.ARRAYS[0])
-        with stopped(vm.worker()):
-            appctl('pvrdma/replace-gateways', '--end-traffic', 'vm')
-            path = rundir / 'pvrdma-nvme.vm.handover'
-            wait_for('the step', path.exists)
-            return {path.name: path.read_bytes()}
+        for array in fabric.ARRAYS[:2]:
+            vm.run('add to=' + array)
+        vm.run('retry on=0')
+        appctl('pvrdma/replace-gateways', '--end-traffic', 'vm')
+        path = rundir / 'pvrdma-nvme.vm.handover'
+        wait_for('the step', path.exists)
+        return {'export': ctl('export').encode()} | {
+            one.name: one.read_bytes()
+            for one in (path, rundir / 'pvrdma/.vm.json')}
 
 
 @contextlib.contextmanager

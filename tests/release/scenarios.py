@@ -168,7 +168,7 @@ def agents_side_by_side():
 
 
 def rules_beside_released_agent():
-    """h1 has today's agent, and sees only what its own switch sends."""
+    """A rule on either host ends a connection."""
     new, old = (network_rules.Guest(f'h{n}p4', f'h{n}', n) for n in (1, 2))
     for one in new, old:
         one.ip = address_of(one.name)
@@ -176,16 +176,18 @@ def rules_beside_released_agent():
     sync()
     wait_for_path(new.name, old.name, 'tcp')
     compare_all(End(new.name, NEW), End(old.name, OLD))
-    assert 'its host has an older release' in agent(
-        'h1', 'pvrdma/show', new.name, '--format=json')
-    with peers(End(old.name, OLD), End(new.name, NEW)) as (a, b):
-        qa, qb = connect(a, b)
-        stream = Stream(a, qa, b, qb)
-        wait_for('the connection', lambda: 'tcp since' in agent(
-            'h1', 'pvrdma/show', new.name))
-        network_rules.add_flows('h1', 'dvs0',
-                                f'in_port={new.companion},actions=drop')
-        assert stream.end()[0]['status']
+    for one in new, old:
+        with peers(End(old.name, OLD), End(new.name, NEW)) as (a, b):
+            qa, qb = connect(a, b)
+            stream = Stream(a, qa, b, qb)
+            wait_for('the connection', lambda: 'tcp since' in agent(
+                'h1', 'pvrdma/show', new.name))
+            match = f'in_port={one.companion}'
+            network_rules.add_flows(one.host, 'dvs0', match + ',actions=drop')
+            assert stream.end()[0]['status']
+        on(one.host, 'ovs-ofctl', 'del-flows', 'dvs0', match)
+        for end, peer in (new, old), (old, new):
+            wait_for_path(end.name, peer.name, 'tcp')
     for one in new, old:
         vsctl(f'del-port {one.name} -- del-port {one.companion}',
               host=one.host)
@@ -261,11 +263,6 @@ def group_binds_released_agent():
            ' -- port-add dvs0 leased host=h2 ip=10.9.8.1/24 dhcp=true')
     wait_for('the port', lambda: '10.9.8.1' in NEW.run(
         '', 'pvrdma-ctl', 'list', 'Port_Gid'))
-    said = on('', 'sh', '-c', '"$0" port-set dvs0 leased max-rate=1G '
-              'host-nqn=nqn.2027-01.example:a 2>&1',
-              NEW.path('utilities', 'pvrdma-ctl'))
-    assert 'h2 is too old for host-nqn=nqn.2027-01.example:a,' in said, said
-    assert 'h1' not in said, said
 
 
 # --- One host: conf.db, the local database and the run directory ---

@@ -5,6 +5,7 @@ import struct
 
 from sample_qemu import BAR_REGS, REGION_READ, Qemu
 
+PORT_ID = '5a3b1e0c9d7f2468'    # Which a device stores from 0.9.0 on.
 PORT = 'p1'
 
 HEADER_SIZE = 24
@@ -31,8 +32,9 @@ def payloads(saved):
 
 def edit(saved, wanted, change):
     """Passes the payload of the last record of a kind through 'change', and
-    corrects the checksum."""
-    place = [place for kind, _, place in records(saved) if kind == wanted][-1]
+    corrects the checksum.  IMAGE's second record is the port's id."""
+    place = [place for kind, key, place in records(saved)
+             if kind == wanted and (kind != IMAGE or not key)][-1]
     body = (saved[HEADER_SIZE:place.start] + change(saved[place])
             + saved[place.stop:])
     total = len(body)

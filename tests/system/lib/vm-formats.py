@@ -260,7 +260,8 @@ if __name__ == '__main__':
     ctl('--wait=hosts --may-exist switch-add-host dvs0 h1 h2'
         f' -- port-add dvs0 {vm_samples.PORT} host=h2,h1 ip={ADDRESS}'
         f' mac={MAC} -- port-add dvs0 neighbour host=h1 ip={NEIGHBOUR}'
-        f' mac={NEIGHBOUR_MAC}')
+        f' mac={NEIGHBOUR_MAC} -- set Port {vm_samples.PORT}'
+        f' external_ids:definition-id={vm_samples.PORT_ID}')
     ctl('--wait=hosts sync')
     run_tests(globals(), [name.removeprefix('test_') for name in globals()
                           if name.startswith('test_')])
