@@ -122,7 +122,9 @@ def test_start(files):
     with Server() as server:
         server.file.write_bytes(files['clustered.db'])
         done = server.start()
-        assert 'Converted from version' in done.stdout, done
+        is_current = json.loads(files['standalone.db'].splitlines()[1])[
+            'version'] == SCHEMA['version']
+        assert ('Converted from version' in done.stdout) != is_current, done
         assert served_version(server.remote) == SCHEMA['version']
         check_rows(read_file(files['clustered.db'], True), server.remote)
         assert 'Gateway_Path' in ctl(f'--db={server.remote} list RBAC_Role')
@@ -182,6 +184,10 @@ def test_export(files):
         rows = json.loads(json.dumps(read_file(files['standalone.db']))
                           .replace('"allowed_gids": "::ffff:',
                                    '"allowed_gids": "'))
+        # From 0.9.0 on it has the ports' ids, which were their namespaces.
+        for row in rows['Port'] * (b'definition-id' in files['export']):
+            row['external_ids'] = ['map', [
+                ['definition-id', f'{row["namespace"] % 2**63:016x}']]]
         check_rows({table: [row for row in rows[table]
                             if row.get('switch', row.get('name')) == 'stored']
                     for table in DEFINITIONS}, server.remote,
@@ -305,11 +311,39 @@ def test_view(files):
                                                row['gid'])
 
 
+def read_gateway_sample():
+    return archives.read(HERE.parent / 'lib/released-vm' / RELEASE
+                         / 'saved-3.tar.xz')
+
+
+def test_port_file(_):
+    """A port keeps its id and its host NQN, unless the file is a later one."""
+    data = read_gateway_sample()['.vm.json']
+    stored, path = json.loads(data), H1 / 'pvrdma/.vm.json'
+    ctl('--wait=hosts --may-exist switch-add-host dvs0 h1 -- port-add dvs0 vm '
+        'host=h1 -- set Port vm '
+        f'external_ids:definition-id={stored["id"]:016x}')
+
+    later = json.dumps(stored | {'version': 3})
+    restart_agent(lambda: path.write_text(later))
+    ctl('--wait=hosts sync')
+    assert stored['host_nqns'] not in ctl('list Host')
+
+    restart_agent(lambda: path.write_bytes(data))
+    wait_for('the NQN', lambda: stored['host_nqns'] in ctl('list Host'))
+
+    vsctl('add-port dvs0 tap1 -- set Interface tap1 type=dummy external_ids:'
+          'attached-mac=52:54:00:00:00:01 -- set Interface h1p3 '
+          'options:companion=tap1')
+    path = path.with_name('.h1p3.json')
+    wait_for('a new file', path.exists)
+    assert json.loads(path.read_bytes())['version'] == 2
+
+
 def test_gateway(_):
     """The next agent adopts a gateway, and goes on with a handover."""
-    files = archives.read(HERE.parent / 'lib/released-vm' / RELEASE
-                          / 'saved-3.tar.xz')
-    files = {name: data for name, data in files.items() if 'nvme' in name}
+    files = {name: data for name, data in read_gateway_sample().items()
+             if 'nvme' in name}
     name, = (name for name in files if name.endswith('.json'))
     stored = json.loads(files[name])
     ctl('--wait=hosts switch-add-host dvs0 h1 -- port-add dvs0 p1 host=h1')
@@ -323,7 +357,7 @@ def test_gateway(_):
     port, = json.loads(appctl('pvrdma/show', '--format=json', 'p1'))
     gateway, = port['gateways']
     assert (gateway['name'], gateway['uplink'], gateway['fences']) == (
-        stored['name'], stored['uplink'], False)
+        stored['name'], stored['uplink'], stored['version'] >= 3)
     assert json.loads((H1 / name).read_bytes()) == stored
 
 

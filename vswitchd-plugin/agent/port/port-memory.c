@@ -30,6 +30,7 @@ VLOG_DEFINE_THIS_MODULE(pvrdma_port_memory);
 #define IMAGE "image"
 #define REFUSED "refused"
 #define TURN "turn"
+#define VERSION_KEY "version"
 #define VM "vm"
 
 static const char *base_dir;
@@ -72,7 +73,12 @@ port_memory_load(const char *port, struct port_memory *memory)
     struct json *json = access(path, F_OK) ? NULL : json_from_file(path);
 
     memset(memory, 0, sizeof *memory);
-    if (json && json->type == JSON_OBJECT) {
+    if (json && json->type == JSON_OBJECT
+        && get_number(json, VERSION_KEY) > PORT_MEMORY_VERSION) {
+        VLOG_WARN("%s: not read, since a later release has written it; "
+                  "restart the port's programs, or install that release again",
+                  path);
+    } else if (json && json->type == JSON_OBJECT) {
         const struct json *refused = shash_find_data(json_object(json),
                                                      REFUSED);
         const struct json *vm = shash_find_data(json_object(json), VM);
@@ -132,6 +138,8 @@ port_memory_save(const char *port, const struct port_memory *memory)
     if (memory->refused || memory->for_vm || memory->companion
         || memory->turn || memory->image || memory->id || memory->host_nqns) {
         struct json *json = json_object_create();
+        json_object_put(json, VERSION_KEY,
+                        json_integer_create(PORT_MEMORY_VERSION));
         if (memory->turn || memory->image) {
             json_object_put(json, TURN, json_integer_create(memory->turn));
             json_object_put(json, IMAGE, json_integer_create(memory->image));

@@ -12,9 +12,13 @@
  * '<rundir>/pvrdma/.<port>.json', beside the port's directory, where no guest
  * can write:
  *
- *     {"companion": "tap1", "companion_mac": "02:...", "refused": true,
- *      "vm": true, "turn": 3, "image": 4711, "id": 17, "former_id": 5,
+ *     {"version": 2, "companion": "tap1", "companion_mac": "02:...",
+ *      "refused": true, "vm": true, "turn": 3, "image": 4711, "id": 17,
+ *      "former_id": 5,
  *      "host_nqns": "nqn.2027-01.example:a,nqn.2027-01.example:b"}
+ *
+ * Each member is optional.  Releases up to 0.9.0 wrote no "version", which
+ * counts as 1, and they ignore that member.  A later version is not read.
  *
  * Place: agent/port/port.c.  A file that is no such thing counts as none. */
 
@@ -23,6 +27,8 @@
 #include "packets.h"
 
 struct sset;
+
+#define PORT_MEMORY_VERSION 2
 
 struct port_memory {
     bool refused;               /* Another port was left one of its GIDs. */
