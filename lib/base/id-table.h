@@ -57,7 +57,8 @@ void id_table_init(struct id_table *);
 void id_table_init_sparse(struct id_table *);
 void id_table_uninit(struct id_table *);
 int id_table_add(struct id_table *, void *object, uint32_t *keyp);
-int id_table_add_at(struct id_table *, uint32_t index, void *object);
+[[nodiscard]] int id_table_add_at(struct id_table *, uint32_t index,
+                                  void *object);
 int id_table_add_key(struct id_table *, uint32_t key, void *object);
 bool id_table_replace(struct id_table *, uint32_t index, void *object);
 bool id_table_remove(struct id_table *, uint32_t index);

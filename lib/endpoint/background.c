@@ -21,6 +21,7 @@
 #include <stdlib.h>
 #include <sys/epoll.h>
 #include <sys/socket.h>
+#include <sys/socket.h>
 #include <unistd.h>
 
 #include "base/clock.h"
@@ -139,8 +140,11 @@ reconnect(struct device *device, struct background *bg, uint64_t now)
     if (device->attach.state == ATTACH_DOWN && now >= bg->retry_ns) {
         channel_close_hung_up(device);
         int error = attach_connect(&device->attach);
-        if (!error) {
-            device_watch(device, device->attach.fd, &device->attach);
+        if (!error
+            && device_watch(device, device->attach.fd, &device->attach)) {
+            /* The next round reads that as the agent's end. */
+            shutdown(device->attach.fd, SHUT_RDWR);
+            device_kick(device);
         }
         bg->n_absent = error == ENOENT ? bg->n_absent + 1 : 0;
         if (bg->n_absent == MAX_ABSENT) {
@@ -314,9 +318,12 @@ background_start(struct device *device)
 {
     sigset_t all, old;
 
-    device_watch(device, device->kick_fd, &device->kick_fd);
-    if (device->attach.fd >= 0) {
-        device_watch(device, device->attach.fd, &device->attach);
+    int error = device_watch(device, device->kick_fd, &device->kick_fd);
+    if (!error && device->attach.fd >= 0) {
+        error = device_watch(device, device->attach.fd, &device->attach);
+    }
+    if (error) {
+        return error;
     }
 
     /* The program's signals are for its own threads.  But a fault goes to the
@@ -325,8 +332,7 @@ background_start(struct device *device)
     sigdelset(&all, SIGBUS);
     sigdelset(&all, SIGSYS);
     pthread_sigmask(SIG_SETMASK, &all, &old);
-    int error = pthread_create(&device->thread, NULL, background_main,
-                               device);
+    error = pthread_create(&device->thread, NULL, background_main, device);
     pthread_sigmask(SIG_SETMASK, &old, NULL);
     device->has_thread = !error;
     if (!error) {

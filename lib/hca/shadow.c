@@ -93,6 +93,9 @@ open_lane(struct device *device, struct channel *channel,
         sl->peer.gid_index = hca_get_attr(sl->link->hca)->gid_index;
         error = hca_channel_create(sl->link->hca, &sl->events);
     }
+    if (!error) {
+        error = device_watch(device, hca_channel_fd(sl->events), channel);
+    }
     if (error) {
         free_lane(sl);
         return error;
@@ -165,7 +168,6 @@ shadow_handle_channel(void *device_, const struct port_msg_hca_channel *msg)
         device->hca->native = sl;
         ENGINES_CALL(device, device.lane_added, device, lane, channel);
     }
-    device_watch(device, hca_channel_fd(sl->events), channel);
     device_kick(device);
 }
 
@@ -450,7 +452,15 @@ modify(struct qp *qp, uint8_t from, uint8_t to, uint32_t mask)
         qp->bound = QP_BOUND;   /* To be unbound. */
     } else if (mask & QP_ACCESS_FLAGS && s->in_rts && !s->sealed) {
         /* Before RTS the rights come with that transition. */
-        hca_qp_set_access(s->hca, qp->attr.access & SHADOW_QP_ACCESS);
+        int error = hca_qp_set_access(s->hca,
+                                      qp->attr.access & SHADOW_QP_ACCESS);
+        if (error) {
+            device_log(qp->device, "qp %#x: the device keeps its rights: %s",
+                       (unsigned) qp->qpn, strerror(error));
+            failure_record(qp, WC_GENERAL_ERR, FAILURE_REFUSAL);
+            qp_set_error(qp, NULL);
+            device_event(qp->device, EVENT_QP_FATAL, qp);
+        }
     }
 }
 

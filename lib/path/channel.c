@@ -218,13 +218,13 @@ channel_handle_new(void *device_, const struct port_msg_channel *msg,
     int error = is_tap ? open_tap(device, channel, fds[0], msg->size)
                 : stream ? channel_stream_open(device, channel, fds[0], 0, 0)
                 : open_memory(device, channel, fds[0], msg);
+    if (!error && !channel->loop && !stream) {
+        error = device_watch(device, channel->doorbell, channel);
+    }
     if (error) {
         refuse_channel(device, msg->channel, error);
         channel_close(device, channel);
         return;
-    }
-    if (!channel->loop && !stream) {
-        device_watch(device, channel->doorbell, channel);
     }
     device_kick(device);
 }

@@ -234,7 +234,7 @@ void device_event(struct device *, enum device_event, void *object);
 void device_log(const struct device *, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 void device_kick(struct device *);
-void device_watch(struct device *, int fd, void *ptr);
+[[nodiscard]] int device_watch(struct device *, int fd, void *ptr);
 void device_unwatch(struct device *, int fd);
 void session_sent(struct device *);
 void device_want_control(struct device *);

@@ -62,12 +62,15 @@ device_kick(struct device *device)
     }
 }
 
-/* Lets the background thread know, with 'ptr', when 'fd' is readable. */
-void
+/* Lets the background thread know, with 'ptr', when 'fd' is readable.
+ * Returns 0 or a positive errno. */
+int
 device_watch(struct device *device, int fd, void *ptr)
 {
     struct epoll_event event = { .events = EPOLLIN, .data.ptr = ptr };
-    epoll_ctl(device->epoll_fd, EPOLL_CTL_ADD, fd, &event);
+
+    return !epoll_ctl(device->epoll_fd, EPOLL_CTL_ADD, fd, &event)
+           || errno == EEXIST ? 0 : errno;
 }
 
 /* No longer.  Closing 'fd' is not enough: other processes have copies of it,

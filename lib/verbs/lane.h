@@ -626,7 +626,7 @@ void lane_uninit(struct lane *);
 void lane_stream_unlist(struct lane *);
 void lane_watch_bell(struct device *, struct lane *, bool watch);
 
-int lane_reserve(struct lane *);
+[[nodiscard]] int lane_reserve(struct lane *);
 int lane_add_qp(struct lane *, struct qp *);
 void lane_remove_qp(struct lane *, struct qp *);
 void lane_forget_mrs(struct lane *);

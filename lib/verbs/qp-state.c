@@ -322,6 +322,9 @@ enter_state(struct qp *qp, uint8_t from, uint8_t to, uint32_t mask)
 {
     if (qp->bound == QP_OFFLOADED) {
         qp_executor(qp)->modify(qp, from, to, mask);
+        if (to != QPS_RESET && atomic_load(&qp->state) != from) {
+            return;             /* The executor has failed the QP. */
+        }
     }
     if (to == QPS_RESET) {
         stop_begin(qp, false);

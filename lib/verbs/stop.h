@@ -49,7 +49,7 @@ struct stop {
 
 void stop_begin(struct qp *, bool is_unreachable);
 void stop_note_leaving(struct qp *);
-int stop_run(struct qp *);
+[[nodiscard]] int stop_run(struct qp *);
 void stop_await(struct qp *);
 void stop_run_lane(struct lane *, uint64_t now_ns);
 

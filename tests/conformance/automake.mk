@@ -113,6 +113,7 @@ CONFORMANCE_SOURCES = \
 	tests/conformance/harness/traffic.c \
 	tests/conformance/harness/traffic.h \
 	tests/conformance/endpoint/peer.c \
+	tests/conformance/endpoint/refused-calls.c \
 	tests/conformance/verbs/state.c \
 	tests/conformance/progress/threads.c \
 	tests/conformance/verbs/transitions.c \
@@ -142,7 +143,8 @@ CONFORMANCE_SOURCES = \
 	tests/conformance/vm/vm-refusals.c \
 	tests/conformance/vm/vm-state.c \
 	tests/conformance/vm/vm-rings.c
-CONFORMANCE_WRAP = -Wl,--wrap=memcpy_lane_open -Wl,--wrap=sysconf
+CONFORMANCE_WRAP = -Wl,--wrap=memcpy_lane_open -Wl,--wrap=sysconf \
+	-Wl,--wrap=epoll_ctl,--wrap=poller_add
 CONFORMANCE_LDADD = tests/libstandin.la libpvrdma.la -lcunit
 
 check_PROGRAMS += tests/conformance/test-conformance

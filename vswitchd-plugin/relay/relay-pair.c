@@ -89,25 +89,29 @@ relay_pair_destroy(struct relay_pair *pair)
     free(pair);
 }
 
-static void
+/* Returns false if the kernel has no room to watch side 'i' for 'events'. */
+static bool
 set_events(int epoll_fd, struct relay_pair *pair, int i, uint32_t events)
 {
-    if (events != pair->events[i]) {
-        struct epoll_event event = { .events = events,
-                                     .data.ptr = &pair->sides[i] };
-        epoll_ctl(epoll_fd, !events ? EPOLL_CTL_DEL
-                            : pair->events[i] ? EPOLL_CTL_MOD : EPOLL_CTL_ADD,
-                  pair->fds[i], &event);
-        pair->events[i] = events;
+    struct epoll_event event = { .events = events,
+                                 .data.ptr = &pair->sides[i] };
+    int op = !events ? EPOLL_CTL_DEL
+             : pair->events[i] ? EPOLL_CTL_MOD : EPOLL_CTL_ADD;
+
+    if (events != pair->events[i]
+        && epoll_ctl(epoll_fd, op, pair->fds[i], &event)) {
+        return false;
     }
+    pair->events[i] = events;
+    return true;
 }
 
 /* Watches side 'i' of 'pair' for what it can do now: be read while its flow's
  * pipe can take more, be written while the other's is not empty.  If the other
  * host's can do neither, nothing that happens to it matters until its pipe is
  * emptied: epoll would tell of its end again and again.  The guest's end
- * always matters. */
-static void
+ * always matters.  Returns as set_events(). */
+[[nodiscard]] static bool
 watch(int epoll_fd, struct relay_pair *pair, int i)
 {
     const struct relay_flow *from = &pair->flows[i];
@@ -115,9 +119,9 @@ watch(int epoll_fd, struct relay_pair *pair, int i)
     bool reads = !from->ended && !from->full && from->n_bytes < PIPE_SIZE / 2
                  && !(i == RELAY_GUEST && relay_share_waits(&pair->share));
 
-    set_events(epoll_fd, pair, i,
-               (reads ? EPOLLIN : 0) | (to->n_bytes ? EPOLLOUT : 0)
-               | (i == RELAY_GUEST ? EPOLLRDHUP : 0));
+    return set_events(epoll_fd, pair, i,
+                      (reads ? EPOLLIN : 0) | (to->n_bytes ? EPOLLOUT : 0)
+                      | (i == RELAY_GUEST ? EPOLLRDHUP : 0));
 }
 
 /* Makes a pair of 'fds', the stream to the other host and the guest's, which
@@ -257,11 +261,7 @@ relay_pair_run(int epoll_fd, struct relay_side *side, uint32_t events)
     for (int j = 0; j < 2 && ok; j++) {
         ok = !pair->flows[j].ended || pair->flows[j].n_bytes;
     }
-    if (ok) {
-        watch(epoll_fd, pair, 0);
-        watch(epoll_fd, pair, 1);
-    }
-    return ok;
+    return ok && watch(epoll_fd, pair, 0) && watch(epoll_fd, pair, 1);
 }
 
 /* Passes on what can go at once, and aborts the TCP stream.  Returns true if

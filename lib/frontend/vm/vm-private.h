@@ -456,7 +456,8 @@ void vm_explain_event(const struct vm_object *, enum device_event);
 int gsi_init(struct vm_device *);
 void gsi_uninit(struct vm_device *);
 int gsi_listen(struct vm_device *);
-int gsi_modify(struct vm_qp *, const struct abi_qp_attr *, uint32_t mask);
+[[nodiscard]] int gsi_modify(struct vm_qp *, const struct abi_qp_attr *,
+                             uint32_t mask);
 void gsi_doorbell(struct vm_qp *);
 void gsi_ring(struct vm_device *);
 void gsi_destroy(struct vm_qp *);

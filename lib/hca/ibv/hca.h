@@ -210,8 +210,8 @@ void hca_set_lookup(void *(*lookup)(const char *name));
 bool hca_is_possible(void);
 
 /* device.c */
-int hca_open(const char *device, unsigned int port, int gid_index,
-             struct hca **);
+[[nodiscard]] int hca_open(const char *device, unsigned int port,
+                           int gid_index, struct hca **);
 void hca_close(struct hca *);
 const struct hca_attr *hca_get_attr(const struct hca *);
 int hca_query_gid(const struct hca *, uint8_t gid[16]);
@@ -219,12 +219,12 @@ bool hca_port_is_down(const struct hca *);
 int hca_async_fd(const struct hca *);
 bool hca_next_event(struct hca *, enum hca_event *, uint32_t *qpn);
 
-int hca_pd_alloc(struct hca *, struct hca_pd **);
+[[nodiscard]] int hca_pd_alloc(struct hca *, struct hca_pd **);
 void hca_pd_ref(struct hca_pd *);
 void hca_pd_unref(struct hca_pd *);
 int hca_pd_dealloc(struct hca_pd *);
-int hca_mr_reg(struct hca_pd *, void *base, size_t size, uint64_t iova,
-               uint32_t access, struct hca_mr **);
+[[nodiscard]] int hca_mr_reg(struct hca_pd *, void *base, size_t size,
+                             uint64_t iova, uint32_t access, struct hca_mr **);
 int hca_mr_dereg(struct hca_mr *);
 void hca_mr_dereg_later(struct hca_mr *);
 uint32_t hca_mr_lkey(const struct hca_mr *);
@@ -232,49 +232,52 @@ uint32_t hca_mr_rkey(const struct hca_mr *);
 
 /* queues.c */
 struct hca_channel;
-int hca_channel_create(struct hca *, struct hca_channel **);
+[[nodiscard]] int hca_channel_create(struct hca *, struct hca_channel **);
 void hca_channel_destroy(struct hca_channel *);
 int hca_channel_fd(const struct hca_channel *);
 void hca_channel_drain(struct hca_channel *);
-int hca_channel_take(struct hca_channel *);
-int hca_cq_create(struct hca *, uint32_t depth, struct hca_channel *,
-                  struct hca_cq **);
+[[nodiscard]] int hca_channel_take(struct hca_channel *);
+[[nodiscard]] int hca_cq_create(struct hca *, uint32_t depth,
+                                struct hca_channel *, struct hca_cq **);
 int hca_cq_destroy(struct hca_cq *);
-int hca_cq_arm(struct hca_cq *, bool solicited_only);
-int hca_poll(struct hca_cq *, int n, struct hca_wc *);
+[[nodiscard]] int hca_cq_arm(struct hca_cq *, bool solicited_only);
+[[nodiscard]] int hca_poll(struct hca_cq *, int n, struct hca_wc *);
 struct hca_direct_cq hca_cq_direct(const struct hca_cq *);
 
-int hca_srq_create(struct hca_pd *, uint32_t max_wr, uint32_t max_sge,
-                   struct hca_srq **);
+[[nodiscard]] int hca_srq_create(struct hca_pd *, uint32_t max_wr,
+                                 uint32_t max_sge, struct hca_srq **);
 int hca_srq_destroy(struct hca_srq *);
-int hca_post_srq_recv(struct hca_srq *, struct hca_recv_wr *,
-                      struct hca_recv_wr **badp);
-int hca_qp_create(struct hca_pd *, struct hca_cq *,
-                  const struct hca_qp_init *, struct hca_qp **);
+[[nodiscard]] int hca_post_srq_recv(struct hca_srq *, struct hca_recv_wr *,
+                                    struct hca_recv_wr **badp);
+[[nodiscard]] int hca_qp_create(struct hca_pd *, struct hca_cq *,
+                                const struct hca_qp_init *, struct hca_qp **);
 int hca_qp_destroy(struct hca_qp *);
 uint32_t hca_qp_number(const struct hca_qp *);
 uint8_t hca_mtu_from_bytes(uint32_t);
-int hca_qp_to_rtr(struct hca_qp *, const struct hca_address *peer,
-                  const struct hca_qp_attr *);
-int hca_qp_to_rts(struct hca_qp *, uint32_t psn, const struct hca_qp_attr *);
+[[nodiscard]] int hca_qp_to_rtr(struct hca_qp *,
+                                const struct hca_address *peer,
+                                const struct hca_qp_attr *);
+[[nodiscard]] int hca_qp_to_rts(struct hca_qp *, uint32_t psn,
+                                const struct hca_qp_attr *);
 int hca_qp_to_err(struct hca_qp *);
-int hca_qp_to_init(struct hca_qp *, uint32_t access);
-int hca_qp_set_access(struct hca_qp *, uint32_t access);
+[[nodiscard]] int hca_qp_to_init(struct hca_qp *, uint32_t access);
+[[nodiscard]] int hca_qp_set_access(struct hca_qp *, uint32_t access);
 int hca_qp_rq_psn(struct hca_qp *, uint32_t *psn);
-int hca_post_send(struct hca_qp *, struct hca_send_wr *,
-                  struct hca_send_wr **badp);
+[[nodiscard]] int hca_post_send(struct hca_qp *, struct hca_send_wr *,
+                                struct hca_send_wr **badp);
 struct hca_direct_qp hca_qp_direct(const struct hca_qp *);
-int hca_post_recv(struct hca_qp *, struct hca_recv_wr *,
-                  struct hca_recv_wr **badp);
+[[nodiscard]] int hca_post_recv(struct hca_qp *, struct hca_recv_wr *,
+                                struct hca_recv_wr **badp);
 
 /* datagrams.c */
-int hca_ah_create(struct hca_pd *, const struct hca_ah_attr *,
-                  struct hca_ah **);
+[[nodiscard]] int hca_ah_create(struct hca_pd *, const struct hca_ah_attr *,
+                                struct hca_ah **);
 int hca_ah_destroy(struct hca_ah *);
-int hca_ud_reset(struct hca_qp *);
-int hca_ud_init(struct hca_qp *, uint32_t qkey);
-int hca_ud_start(struct hca_qp *);
-int hca_ud_set_qkey(struct hca_qp *, uint32_t qkey);
-int hca_post_datagram(struct hca_qp *, const struct hca_datagram *);
+[[nodiscard]] int hca_ud_reset(struct hca_qp *);
+[[nodiscard]] int hca_ud_init(struct hca_qp *, uint32_t qkey);
+[[nodiscard]] int hca_ud_start(struct hca_qp *);
+[[nodiscard]] int hca_ud_set_qkey(struct hca_qp *, uint32_t qkey);
+[[nodiscard]] int hca_post_datagram(struct hca_qp *,
+                                    const struct hca_datagram *);
 
 #endif /* lib/hca/ibv/hca.h */

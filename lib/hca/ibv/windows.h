@@ -39,13 +39,13 @@ const char *hca_why_no_windows(const struct hca *);
 bool hca_repeats_binds(const struct hca *);
 bool hca_wc_invalidates(const struct hca *, uint32_t wc_flags);
 
-int hca_mw_alloc(struct hca_pd *, struct hca_mw **);
+[[nodiscard]] int hca_mw_alloc(struct hca_pd *, struct hca_mw **);
 int hca_mw_dealloc(struct hca_mw *);
 uint32_t hca_mw_rkey(const struct hca_mw *);
 
-int hca_post_bind(struct hca_qp *, uint64_t wr_id, struct hca_mw *,
-                  const struct hca_bind *);
-int hca_post_invalidate(struct hca_qp *, uint64_t wr_id,
-                        const struct hca_mw *);
+[[nodiscard]] int hca_post_bind(struct hca_qp *, uint64_t wr_id,
+                                struct hca_mw *, const struct hca_bind *);
+[[nodiscard]] int hca_post_invalidate(struct hca_qp *, uint64_t wr_id,
+                                      const struct hca_mw *);
 
 #endif /* lib/hca/ibv/windows.h */

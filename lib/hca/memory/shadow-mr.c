@@ -44,6 +44,12 @@ shadow_link_get(struct device *device, const char *name, unsigned int port,
     }
     struct shadow_link *link = calloc(1, sizeof *link);
     int error = link ? hca_open(name, port, gid_index, &link->hca) : ENOMEM;
+    if (!error) {
+        error = device_watch(device, hca_async_fd(link->hca), link);
+        if (error) {
+            hca_close(link->hca);
+        }
+    }
     if (error) {
         free(link);
         return error;
@@ -54,7 +60,6 @@ shadow_link_get(struct device *device, const char *name, unsigned int port,
     list_init(&link->new_mrs);
     link->n_users = 1;
     list_push_back(&device->hca->links, &link->node);
-    device_watch(device, hca_async_fd(link->hca), link);
     *linkp = link;
     return 0;
 }

@@ -185,16 +185,19 @@ shadow_progress(struct lane *lane, struct cq_poller *poller)
     return n;
 }
 
-/* Arms all CQs of 'sl'. */
-static void
+/* Arms all CQs of 'sl'.  Returns false if the device refuses one. */
+static bool
 arm(struct shadow_lane *sl)
 {
+    bool is_armed = true;
+
     for (uint32_t i = 0; i < sl->n_cqs; i++) {
-        hca_cq_arm(sl->cqs[i].cq, false);
+        is_armed = !hca_cq_arm(sl->cqs[i].cq, false) && is_armed;
     }
     for (uint32_t i = 0; i < sl->n_slots; i++) {
         shadow_look_around(sl);
     }
+    return is_armed;
 }
 
 /* As engine.h has it.  A CQ that is armed rings for what comes after; what
@@ -209,15 +212,13 @@ shadow_prepare_sleep(struct lane *lane, bool polled)
         return 1;
     }
     if (!sl->armed) {
-        arm(sl);
-        sl->armed = true;
+        sl->armed = arm(sl);
         sl->confirmed = false;
         lane->offload->progress(lane, NULL);
         return 1;
     } else if (!sl->confirmed) {
         sl->confirmed = true;
-        arm(sl);
-        if (lane->offload->progress(lane, NULL)) {
+        if (!arm(sl) || lane->offload->progress(lane, NULL)) {
             sl->armed = false;
             return 1;
         }

@@ -371,13 +371,15 @@ handle_open(struct device *device, struct channel *channel,
     spin_unlock(&device->transports->lock);
 
     int error = make_objects(x, lane);
+    if (!error) {
+        error = device_watch(device, hca_channel_fd(x->hl.events),
+                             (char *) channel + EVENT_TAG + msg->lane);
+    }
     if (error) {
         shadow_report_fallback(x->device, error);
         fail(x, error);
         return;
     }
-    device_watch(device, hca_channel_fd(x->hl.events),
-                 (char *) channel + EVENT_TAG + msg->lane);
     device_kick(device);
     if (msg->flags & PORT_TRANSPORT_PASSIVE) {
         start_connecting(x, msg);

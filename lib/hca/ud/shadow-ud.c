@@ -219,7 +219,9 @@ shadow_ud_stop(struct qp *qp)
         spin_lock(&s->sl->lane->lock);
         halt(s);
         spin_unlock(&s->sl->lane->lock);
-        hca_ud_reset(s->hca);
+        if (hca_ud_reset(s->hca)) {
+            hca_qp_to_err(s->hca);      /* It must send nothing more. */
+        }
     }
 }
 

@@ -142,7 +142,7 @@ extern const struct conf_case data_cases[], order_cases[], rnr_cases[],
     control_cases[], pages_cases[], partial_cases[], rd_cases[], srq_cases[],
     lane_cases[], move_cases[], move_trouble_cases[], uc_cases[];
 extern const struct conf_case stream_cases[], sleep_cases[], idle_cases[];
-extern const struct conf_case stop_cases[];
+extern const struct conf_case stop_cases[], refused_call_cases[];
 extern const struct conf_case path_cases[], path_hca_cases[],
     path_back_cases[];
 extern const struct conf_case binding_cases[], bulk_cases[];

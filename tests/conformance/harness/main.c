@@ -154,6 +154,7 @@ static const struct {
     { "partial", partial_cases },
     { "stream", stream_cases },
     { "stops", stop_cases },
+    { "refused-calls", refused_call_cases },
     { "sleep", sleep_cases, .not_vm = VM_NO_LANES },
     { "idle", idle_cases, .not_vm = VM_NO_LANES },
     { "path", path_cases, .not_by_roce = true },

@@ -67,10 +67,11 @@ fake_req_notify_cq(struct ibv_cq *ibv, int solicited_only)
     struct fake_cq *cq = (struct fake_cq *) ibv;
 
     pthread_mutex_lock(&fake_mutex);
+    bool is_broken = fake_is_broken(FAKE_BREAK_ARM);
     cq->solicited_only = solicited_only && (!cq->armed || cq->solicited_only);
-    cq->armed = true;
+    cq->armed = !is_broken;
     pthread_mutex_unlock(&fake_mutex);
-    return 0;
+    return is_broken ? EIO : 0;
 }
 
 static enum ibv_wc_opcode

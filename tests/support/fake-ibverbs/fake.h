@@ -117,6 +117,8 @@ enum fake_break {
     FAKE_BREAK_MODIFY_QP,       /* As if it were unplugged. */
     FAKE_BREAK_RTS,             /* As if that happened just before. */
     FAKE_BREAK_REUSE,           /* What was reset, or in error, stays so. */
+    FAKE_BREAK_ACCESS,          /* The rights of a QP in RTS cannot change. */
+    FAKE_BREAK_ARM,             /* No CQ can be armed. */
 };
 
 /* What the device can do. */

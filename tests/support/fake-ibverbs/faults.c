@@ -61,6 +61,7 @@ fake_modify_error(struct fake_qp *qp, const struct ibv_qp_attr *attr,
     enum ibv_qp_state to = mask & IBV_QP_STATE ? attr->qp_state : from;
 
     if (broken == FAKE_BREAK_MODIFY_QP
+        || (broken == FAKE_BREAK_ACCESS && mask == IBV_QP_ACCESS_FLAGS)
         || (broken == FAKE_BREAK_RTS && to == IBV_QPS_RTS)) {
         return EIO;
     }

@@ -16,6 +16,7 @@ int
 succession_go_on(struct vm_device *dev)
 {
     const struct succession *s = &dev->succession;
+    int error = 0;
 
     if (dev->journal.head->migration.has_run) {
         vm_port_claim(dev);
@@ -28,14 +29,14 @@ succession_go_on(struct vm_device *dev)
     }
     migration_fail_stale(dev);
     if (s->origin != ORIGIN_SAVED) {
-        state_recover(dev);
+        error = state_recover(dev);
         vm_port_report_crash(dev);
     }
     if (s->origin == ORIGIN_LOST) {
         interrupt_event(dev, EVENT_DEVICE_FATAL, 1);
     }
 
-    int error = state_thaw(dev);
+    error = error ? error : state_thaw(dev);
     if (!error && s->origin != ORIGIN_SAVED) {
         vm_stop_run(dev, CM_FENCE_ALL);
     }

@@ -124,7 +124,7 @@ int poller_map(struct vm_device *, enum doorbells, int fd);
 int poller_start(struct vm_poller *);
 void poller_uninit(struct vm_device *);
 void poller_stop(struct vm_poller *);
-int poller_add(struct vm_object *, enum poller_kind);
+[[nodiscard]] int poller_add(struct vm_object *, enum poller_kind);
 void poller_remove(struct vm_object *);
 bool poller_run_round(struct vm_poller *, bool serve);
 

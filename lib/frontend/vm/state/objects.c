@@ -136,7 +136,9 @@ load_object(struct vm_device *dev, const struct records *records, size_t i)
     if (is_qp && record->key == VM_GSI) {
         const struct abi_qp_attr attr = { .state = saved->gsi_state };
 
-        gsi_modify(vm_table_get(table, VM_GSI), &attr, QP_STATE);
+        if (gsi_modify(vm_table_get(table, VM_GSI), &attr, QP_STATE)) {
+            return EBADMSG;
+        }
     } else if (record->kind == STATE_MR && saved->is_dma_key
                && saved->create.mr.flags == ABI_MR_DMA) {
         const struct vm_mr *mr = vm_table_get(table, record->key);

@@ -56,8 +56,9 @@ fail_qp(struct vm_qp *qp)
     qp_modify(qp->core, &(struct qp_attr) { .state = QPS_ERR }, QP_STATE);
 }
 
-/* Completes 'dev', which is frozen and has its objects and its bus. */
-void
+/* Completes 'dev', which is frozen and has its objects and its bus.
+ * Returns 0 or ENOMEM. */
+int
 state_recover(struct vm_device *dev)
 {
     struct vm_interrupts *irq = &dev->interrupts;
@@ -82,6 +83,11 @@ state_recover(struct vm_device *dev)
             find_index(&qp->sq, true);
             find_index(&qp->rq, true);
         }
-        poller_add(&qp->up, POLLER_QP);
+
+        int error = poller_add(&qp->up, POLLER_QP);
+        if (error) {
+            return error;
+        }
     }
+    return 0;
 }

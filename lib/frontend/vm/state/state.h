@@ -49,6 +49,6 @@ int state_load_connection(struct cm_proxy *, const struct state_record *);
 void state_load_fences(struct vm_device *, const struct records *);
 
 /* recover.c */
-void state_recover(struct vm_device *);
+[[nodiscard]] int state_recover(struct vm_device *);
 
 #endif /* lib/frontend/vm/state/state.h */
