@@ -28,6 +28,8 @@ EXTRA_DIST += \
 	build-aux/stages/schedule.py \
 	build-aux/stages/step.py \
 	build-aux/stages/table.py \
+	build-aux/unpack-debs \
+	build-aux/unpack-ifupdown2 \
 	build-aux/unpack-ovn \
 	build-aux/unpack-promtool \
 	build-aux/unpack-rdma-core-tests \

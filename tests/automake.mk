@@ -228,6 +228,7 @@ TESTSUITE_HELPERS = \
 	tests/system/multihost/far-withstand.py \
 	tests/system/multihost/ranks.py \
 	tests/system/multihost/streams.py \
+	tests/system/multihost/vanishing.py \
 	tests/system/multihost/lost-hosts.py \
 	tests/system/multihost/networks.py \
 	tests/system/multihost/sources.py \
@@ -237,6 +238,7 @@ TESTSUITE_HELPERS = \
 	tests/system/multihost/hca_client.py \
 	tests/system/multihost/hca_probes.py \
 	tests/system/multihost/held_sockets.py \
+	tests/system/multihost/ifreload.py \
 	tests/system/multihost/impostor.py \
 	tests/system/multihost/native-cm.py \
 	tests/system/multihost/native-vm.py \

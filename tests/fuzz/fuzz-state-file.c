@@ -23,6 +23,7 @@
 #include "common/state-file.h"
 #include "common/value.h"
 #include "openvswitch/shash.h"
+#include "sset.h"
 #include "util.h"
 #include "vswitch-idl.h"
 
@@ -83,6 +84,13 @@ fuzz_last_good(const struct json *json)
     smap_destroy(&iface.options);
 }
 
+static bool
+is_defined(const char *bridge OVS_UNUSED, const char *name OVS_UNUSED,
+           const struct smap *ids OVS_UNUSED)
+{
+    return true;
+}
+
 static void
 fuzz_host(const struct json *json)
 {
@@ -92,7 +100,10 @@ fuzz_host(const struct json *json)
 
     struct ovsdb_idl_txn *txn = ovsdb_idl_txn_create(idl);
     const struct ovsrec_open_vswitch *root = ovsrec_open_vswitch_insert(txn);
+    struct sset names = SSET_INITIALIZER(&names);
 
+    host_rows_repair(json, &scope_of_all, is_defined, root, txn, &names);
+    sset_destroy(&names);
     host_rows_restore(json, root, txn);
     FUZZ_CHECK(!host_rows_conflict(json, root, "system-id"));
     ovsdb_idl_txn_destroy(txn);

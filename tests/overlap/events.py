@@ -159,6 +159,22 @@ def switch(bed, host, seconds):
     versions.start(host, 'ovs-vswitchd', bed.today)
 
 
+@event(3, 'rows {}', 'new_hosts', ('ports', 'uplinks', 'both', 'bridge'))
+def vanish(_, host, what):
+    """Deletes defined rows, as ifreload does.  The last release would end
+    their connections.  The bridge is san, since dvs0 has companions."""
+    def find(*types):
+        return {name for kind in types for name in vsctl(
+            f'--bare --columns=name find Interface type={kind}',
+            host=host).split()}
+
+    ports, uplinks = find('pvrdma'), find('hca')
+    names = {'ports': ports, 'uplinks': uplinks}.get(what, ports | uplinks)
+    vsctl('--no-wait ' + ('del-br san' if what == 'bridge' else ' -- '.join(
+        'del-port ' + name for name in names)), host=host)
+    wait_for('the rows', lambda: find('pvrdma', 'hca') == ports | uplinks)
+
+
 @event(3, '{}', MOVERS)
 def reload(bed, name):
     device = bed.ends[name].device

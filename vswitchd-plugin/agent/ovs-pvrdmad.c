@@ -26,6 +26,7 @@
 #include "agent/cluster/realise.h"
 #include "agent/cm/cm-native.h"
 #include "agent/config/certificate.h"
+#include "agent/config/host-backup.h"
 #include "agent/config/host-config.h"
 #include "agent/config/ovs-view.h"
 #include "agent/config/state-writer.h"
@@ -431,7 +432,9 @@ run_host(struct ovs_view *view, struct host_config *hc)
     struct shash configs = SHASH_INITIALIZER(&configs);
 
     if (ovs_view_run(view, &scope)) {
-        scope.all |= configure_host(view, hc);
+        if (!host_backup_is_repairing()) {
+            scope.all |= configure_host(view, hc);
+        }
         vm_user_configure(ovs_view_get_vm_user(view));
         if (scope.all) {
             configure_uplinks(view);

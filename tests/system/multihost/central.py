@@ -11,6 +11,7 @@ and what follows it is checked without further waiting.
 import contextlib
 import json
 import os
+import re
 import sys
 
 sys.dont_write_bytecode = True
@@ -111,8 +112,8 @@ def test_drift():
             "set Interface vm1 other_config:pvrdma-path=tcp",
             "del-port vm1", "del-br dvs0"), 1):
         vsctl("--no-wait " + drift)
-        wait_for("the repair of " + drift, lambda n=number: log_of("h1").count(
-            "port vm1 was changed by hand") == n and state() == right)
+        wait_for("the repair of " + drift, lambda n=number: len(re.findall(
+            "vm1 was .* put back", log_of("h1"))) == n and state() == right)
     assert ports("h1") == ["mlx5_0", "vm1"]
 
 

@@ -55,6 +55,7 @@ definitions_clear(void)
     free(current.source);
     current.host = current.source = NULL;
     sset_clear(&current.bridges);
+    current.is_known = true;
 }
 
 /* Has an operator added 'host' to the switch 'row'? */
@@ -235,6 +236,7 @@ definitions_read(const struct replica *db, const char *host,
     free(current.source);
     current.host = xstrdup(host);
     current.source = source;
+    current.is_known = true;
     if (source) {
         read_bridges(db, scope);
         read_ports(db, scope);

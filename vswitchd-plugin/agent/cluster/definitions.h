@@ -46,6 +46,8 @@ struct definition {
 };
 
 struct definitions {
+    bool is_known;              /* False from the agent's start until it has
+                                 * read a database, or left its cluster. */
     char *host;                 /* This host's name. */
     char *source;               /* "HOST/UUID of the Global row"; NULL if no
                                  * database with definitions was read. */

@@ -563,17 +563,39 @@ find_obstacle(const struct pass *p, const struct definition *d)
     return NULL;
 }
 
-/* Are the rows of 'o' those of an earlier definition of the name of 'd'?
- * Another database may have the same one under a new id, as after a restore
- * from a file without ids. */
+/* Are 'ids' the external_ids of an Interface for an earlier definition of the
+ * name of 'd'?  Another database may have the same one under a new id, as
+ * after a restore from a file without ids. */
 static bool
-is_superseded(const struct pass *p, const struct occupant *o,
+is_superseded(const struct pass *p, const struct smap *ids,
               const struct definition *d)
 {
-    const struct smap *ids = &o->port->interfaces[0]->external_ids;
     uint64_t id = definition_get_id(ids, 0);
 
-    return o->marked && id && id != d->id && has_present_mark(p, ids);
+    return id && id != d->id && has_present_mark(p, ids);
+}
+
+/* Do 'definitions' have the port or uplink 'name' on 'bridge', whose marked
+ * Interface has the external_ids 'ids'?  This is false for all rows that
+ * ovs_rows_sync() deletes. */
+bool
+ovs_rows_would_keep(const struct definitions *definitions, const char *bridge,
+                    const char *name, const struct smap *ids)
+{
+    const struct pass p = { .definitions = definitions };
+    struct scope scope = SCOPE_INITIALIZER(&scope, false);
+    bool is_defined = false, is_replaced = false;
+    const struct port_map_node *n;
+
+    sset_add(&scope.ports, name);
+    SELECTION_FOR_EACH (n, port_map_select(&definitions->all, &scope)) {
+        if (!strcmp(n->bridge, bridge)) {
+            is_defined = true;
+            is_replaced |= is_superseded(&p, ids, n->data);
+        }
+    }
+    scope_uninit(&scope);
+    return is_defined && !is_replaced;
 }
 
 static void
@@ -589,8 +611,8 @@ sync_definitions(struct pass *p)
             continue;
         }
         const struct occupant *old = shash_find_data(&p->occupants, d->name);
-        if (old && shash_find_data(&p->chosen, d->name) == d
-            && is_superseded(p, old, d)) {
+        if (old && old->marked && shash_find_data(&p->chosen, d->name) == d
+            && is_superseded(p, &old->port->interfaces[0]->external_ids, d)) {
             /* The next comparison creates the new port. */
             ovsrec_bridge_update_ports_delvalue(old->bridge, old->port);
             svec_add_nocopy(&p->result->changes, xasprintf(

@@ -50,6 +50,8 @@ struct ovs_rows_result {
 };
 
 void ovs_rows_add_columns(struct ovsdb_idl *);
+bool ovs_rows_would_keep(const struct definitions *, const char *bridge,
+                         const char *name, const struct smap *ids);
 void ovs_rows_sync(struct ovsdb_idl *, struct ovsdb_idl_txn *,
                    const struct definitions *, const struct shash *outcomes,
                    struct scope *, struct ovs_rows_result *);

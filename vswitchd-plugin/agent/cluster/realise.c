@@ -45,10 +45,22 @@ static struct shash reporting = SHASH_INITIALIZER(&reporting);  /* Of those. */
 /* What has changed since the rows last were as they are defined. */
 static struct scope unequal = SCOPE_INITIALIZER(&unequal, true);
 
+/* Until a new agent knows the definitions, a marked row counts as defined.  A
+ * comparison removes it later if it is not. */
+static bool
+is_defined(const char *bridge, const char *name, const struct smap *ids)
+{
+    const struct definitions *definitions = definitions_get();
+
+    return !definitions->is_known
+           || ovs_rows_would_keep(definitions, bridge, name, ids);
+}
+
 void
 realise_init(struct ovsdb_idl *ovs_idl)
 {
     idl = ovs_idl;
+    host_backup_set_judge(is_defined);
     ovs_rows_add_columns(idl);
 }
 
@@ -114,7 +126,7 @@ realise_destroy(void)
 bool
 realise_is_busy(void)
 {
-    return txn || (unwritten && !refusal);
+    return txn || (unwritten && !refusal) || host_backup_is_repairing();
 }
 
 static void
@@ -318,7 +330,7 @@ realise_run(struct scope *compared)
     if (txn) {
         finish_txn();
     }
-    if (host_backup_get_hold()) {
+    if (host_backup_get_hold() || host_backup_is_repairing()) {
         retry_at = LLONG_MAX;   /* The hold ends with a change. */
     } else if (idl && !txn && (stale || time_msec() >= retry_at)) {
         compare(compared);

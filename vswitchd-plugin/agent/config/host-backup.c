@@ -9,12 +9,13 @@
 #include <string.h>
 
 #include "agent/config/complaints.h"
-#include "agent/config/host-rows.h"
+#include "agent/config/host-config.h"
 #include "agent/config/state-writer.h"
 #include "agent/util/scope.h"
 #include "common/state-file.h"
 #include "dirs.h"
 #include "openvswitch/vlog.h"
+#include "sset.h"
 #include "util.h"
 #include "uuid.h"
 #include "vswitch-idl.h"
@@ -27,8 +28,11 @@ static struct uuid source;      /* The root row that 'copy' was taken from. */
 static char *disuse;            /* Why the file was not restored, or NULL. */
 
 static char *hold;              /* Why the agent must wait, or NULL. */
-static struct ovsdb_idl_txn *txn;       /* The restore under way, or NULL. */
+static struct ovsdb_idl_txn *txn;       /* Under way, or NULL. */
 static unsigned int seqno;      /* Of 'idl' at the last attempt. */
+
+static host_rows_judge *judge;
+static struct sset vanished = SSET_INITIALIZER(&vanished);  /* Under repair. */
 
 static void
 replace(char **textp, char *text)
@@ -55,6 +59,13 @@ host_backup_init(struct ovsdb_idl *idl_)
     uuid_from_string(&source, uuid ? json_string(uuid) : "");
 }
 
+/* To be called before host_backup_run(). */
+void
+host_backup_set_judge(host_rows_judge *judge_)
+{
+    judge = judge_;
+}
+
 static void
 end_txn(void)
 {
@@ -73,6 +84,7 @@ host_backup_destroy(void)
     copy = NULL;
     replace(&disuse, NULL);
     replace(&hold, NULL);
+    sset_clear(&vanished);
 }
 
 /* Returns why the agent must not act on the database yet, or NULL. */
@@ -80,6 +92,51 @@ const char *
 host_backup_get_hold(void)
 {
     return hold;
+}
+
+/* Does the database lack rows that are about to be put back? */
+bool
+host_backup_is_repairing(void)
+{
+    return !sset_is_empty(&vanished);
+}
+
+/* During a repair, adds the ports of 'changes' that it does not concern to
+ * 'intact'.  Returns false if those are not known before the server answers,
+ * because further rows may have vanished. */
+bool
+host_backup_find_intact(const struct scope *changes, struct scope *intact)
+{
+    const char *name;
+
+    if (seqno != ovsdb_idl_get_seqno(idl)) {
+        return false;
+    }
+    SSET_FOR_EACH (name, &changes->ports) {
+        if (!sset_contains(&vanished, name)) {
+            sset_add(&intact->ports, name);
+        }
+    }
+    return true;
+}
+
+/* 'error' is NULL after a success. */
+static void
+end_repair(const char *error)
+{
+    const char *name;
+
+    SSET_FOR_EACH (name, &vanished) {
+        if (error) {
+            VLOG_WARN("%s was deleted, and cannot be put back from "
+                      STATE_FILE_HOST " (%s), so its connections end; remove "
+                      "the cause", name, error);
+        } else {
+            VLOG_WARN("%s was deleted and is put back: it is defined "
+                      "centrally, so delete it with pvrdma-ctl", name);
+        }
+    }
+    sset_clear(&vanished);
 }
 
 static void
@@ -103,7 +160,14 @@ finish_txn(const struct ovsrec_open_vswitch *root)
     if (status == TXN_INCOMPLETE) {
         return;
     }
-    if (root && (status == TXN_SUCCESS || status == TXN_UNCHANGED)) {
+    if (host_backup_is_repairing()) {
+        /* After any other outcome the database changes, or has changed. */
+        if (status == TXN_SUCCESS) {
+            end_repair(NULL);
+        } else if (status == TXN_ERROR && seqno == ovsdb_idl_get_seqno(idl)) {
+            end_repair(ovsdb_idl_txn_get_error(txn));
+        }
+    } else if (root && (status == TXN_SUCCESS || status == TXN_UNCHANGED)) {
         VLOG_INFO("the Open_vSwitch database is new; restored this host's "
                   "settings and ports from " STATE_FILE_HOST);
         source = root->header_.uuid;
@@ -146,9 +210,37 @@ begin_restore(const struct ovsrec_open_vswitch *root)
     free(text);
 }
 
-/* Follows each ovsdb_idl_run(). */
+/* Has the host its name and a Pvrdma database, as when the copy was made? */
+static bool
+is_same_member(const struct ovsrec_open_vswitch *root)
+{
+    return !host_rows_conflict(copy, root, "system-id")
+           && (smap_get_def(&root->external_ids, "pvrdma-remote", "")[0]
+               || (!host_rows_has_setting(copy, "pvrdma-remote")
+                   && host_config_has_own_database()));
+}
+
+static void
+begin_repair(const struct ovsrec_open_vswitch *root,
+             const struct scope *changes)
+{
+    txn = ovsdb_idl_txn_create(idl);
+    if (!host_rows_repair(copy, changes, judge, root, txn, &vanished)) {
+        end_repair("its contents are invalid");
+    }
+    if (host_backup_is_repairing() && is_same_member(root)) {
+        ovsdb_idl_txn_add_comment(txn, "ovs-pvrdmad: repair defined rows");
+        finish_txn(root);
+    } else {
+        sset_clear(&vanished);
+        end_txn();
+    }
+}
+
+/* Follows each ovsdb_idl_run() and ovs_names_update().  'changes' are those
+ * that the agent has yet to take in. */
 void
-host_backup_run(void)
+host_backup_run(const struct scope *changes)
 {
     const struct ovsrec_open_vswitch *root = ovsrec_open_vswitch_first(idl);
 
@@ -160,11 +252,13 @@ host_backup_run(void)
         return;
     }
     seqno = ovsdb_idl_get_seqno(idl);
+    sset_clear(&vanished);
     if (!root) {
         replace(&hold, xstrdup("the Open_vSwitch database is empty; run "
                                "\"ovs-vsctl init\""));
     } else if (uuid_equals(&source, &root->header_.uuid)) {
         replace(&hold, NULL);
+        begin_repair(root, changes);
     } else {
         begin_restore(root);
     }

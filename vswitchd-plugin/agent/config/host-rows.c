@@ -5,10 +5,13 @@
 
 #include "agent/config/host-rows.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 #include "agent/config/last-good.h"
+#include "agent/config/ovs-names.h"
 #include "agent/util/scope.h"
+#include "common/definition.h"
 #include "common/ovs-compat.h"
 #include "common/state-file.h"
 #include "openvswitch/shash.h"
@@ -329,6 +332,38 @@ fill_row(const struct ovsdb_idl_row *row, column_list columns,
     return true;
 }
 
+/* Initializes 'map' with 'column' of the ROW that is 'member' of 'json'.  It
+ * is empty if that is invalid. */
+static void
+parse_map(const struct json *json, const char *member,
+          const struct ovsdb_idl_column *column, struct smap *map)
+{
+    struct ovsdb_datum datum;
+
+    smap_init(map);
+    if (parse_column(state_file_member(json, member, JSON_OBJECT), column,
+                     &datum)) {
+        for (size_t i = 0; i < datum.n; i++) {
+            smap_add(map, json_string(datum.keys[i].s),
+                     json_string(datum.values[i].s));
+        }
+        ovsdb_datum_destroy(&datum, &column->type);
+    }
+}
+
+/* Has the host in 'json' a value for the external_ids 'key'? */
+bool
+host_rows_has_setting(const struct json *json, const char *key)
+{
+    struct smap ids;
+
+    parse_map(json, "host", host_maps[0], &ids);
+
+    bool has = smap_get_def(&ids, key, "")[0];
+    smap_destroy(&ids);
+    return has;
+}
+
 /* Returns true if 'json' and 'root' both have the external_ids 'key', with
  * different values. */
 bool
@@ -336,17 +371,12 @@ host_rows_conflict(const struct json *json,
                    const struct ovsrec_open_vswitch *root, const char *key)
 {
     const char *value = smap_get(&root->external_ids, key);
-    struct ovsdb_datum ids;
-    bool differs = false;
+    struct smap ids;
 
-    if (value && parse_column(state_file_member(json, "host", JSON_OBJECT),
-                              host_maps[0], &ids)) {
-        for (size_t i = 0; i < ids.n; i++) {
-            differs |= !strcmp(json_string(ids.keys[i].s), key)
-                       && strcmp(json_string(ids.values[i].s), value) != 0;
-        }
-        ovsdb_datum_destroy(&ids, &host_maps[0]->type);
-    }
+    parse_map(json, "host", host_maps[0], &ids);
+
+    bool differs = value && strcmp(smap_get_def(&ids, key, value), value) != 0;
+    smap_destroy(&ids);
     return differs;
 }
 
@@ -463,6 +493,99 @@ host_rows_restore(const struct json *json,
         ovsrec_open_vswitch_verify_ssl(root);
         ovsrec_open_vswitch_set_ssl(root, row);
         ok = fill_row(&row->header_, ssl_columns, ssl);
+    }
+    shash_destroy(&r.bridges);
+    sset_destroy(&r.names);
+    return ok;
+}
+
+/* --- Repairing --- */
+
+/* Makes the bridge 'name' of 'all' known to 'r', and restores it if it is
+ * gone.  The agent has made it then, so it gets the 'mark' of its port. */
+static bool
+repair_bridge(struct restore *r, const struct json *all, const char *name,
+              const char *mark)
+{
+    const struct ovs_name *n = ovs_names_lookup(name);
+
+    if (n) {
+        shash_replace(&r->bridges, name, n->rows.namesake);
+    } else if (!shash_find(&r->bridges, name)) {
+        const struct json *row = state_file_member(
+            state_file_member(all, "bridges", JSON_OBJECT), name, JSON_OBJECT);
+        struct smap ids;
+
+        if (!restore_bridge(r, name, row)) {
+            return false;
+        }
+
+        const struct ovsrec_bridge *br = shash_find_data(&r->bridges, name);
+        smap_clone(&ids, &br->external_ids);
+        smap_replace(&ids, DEFINITION_MARK, mark);
+        ovsrec_bridge_set_external_ids(br, &ids);
+        smap_destroy(&ids);
+    }
+    return true;
+}
+
+/* Restores the port in 'node' of 'all', unless it is not defined, or another
+ * row has taken its bridge's name. */
+static bool
+repair_port(struct restore *r, const struct json *all,
+            const struct shash_node *node, host_rows_judge *is_defined,
+            struct sset *names)
+{
+    char *text = json_to_string(node->data, 0);
+    struct json *json = json_from_string(text);
+    const struct json *member = state_file_member(json, "bridge", JSON_STRING);
+    const char *bridge = member ? json_string(member) : NULL;
+    struct smap ids;
+    bool ok = true;
+
+    parse_map(json, "interface", &ovsrec_interface_col_external_ids, &ids);
+
+    const char *mark = smap_get(&ids, DEFINITION_MARK);
+    if (bridge && mark && is_defined(bridge, node->name, &ids)) {
+        ok = repair_bridge(r, all, bridge, mark);
+        if (!ok || shash_find_data(&r->bridges, bridge)) {
+            ok = ok && restore_port(r, node->name, json);
+            sset_add(names, node->name);
+        }
+    }
+    smap_destroy(&ids);
+    json_destroy(json);
+    free(text);
+    return ok;
+}
+
+/* Adds to 'txn' the ports and uplinks of 'json' in 'scope' that are defined
+ * and whose names no row has, with their bridges.  Adds their names to
+ * 'names'.  Returns as host_rows_restore().
+ *
+ * The transaction verifies nothing, so a busy database cannot delay it.  The
+ * server refuses it if another client has taken one of the names. */
+bool
+host_rows_repair(const struct json *json, const struct scope *scope,
+                 host_rows_judge *is_defined,
+                 const struct ovsrec_open_vswitch *root,
+                 struct ovsdb_idl_txn *txn, struct sset *names)
+{
+    const struct json *ports = state_file_member(json, "ports", JSON_OBJECT);
+    struct restore r = { .root = root, .txn = txn };
+    const struct shash_node *node = NULL;
+    bool ok = true;
+
+    if (!ports) {
+        return true;
+    }
+    shash_init(&r.bridges);
+    sset_init(&r.names);
+    SELECTION_FOR_EACH (node, scope_select(scope, &scope->ports,
+                                           json_object(ports))) {
+        if (ok && !ovs_names_lookup(node->name)) {
+            ok = repair_port(&r, json, node, is_defined, names);
+        }
     }
     shash_destroy(&r.bridges);
     sset_destroy(&r.names);

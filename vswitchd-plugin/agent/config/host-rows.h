@@ -17,21 +17,32 @@
  *
  * Place: host-backup.c.
  *
- * Trust: host_rows_restore() takes any JSON. */
+ * Trust: host_rows_restore() and host_rows_repair() take any JSON. */
 
 struct json;
 struct ovsdb_idl_txn;
 struct ovsrec_open_vswitch;
 struct scope;
+struct smap;
+struct sset;
+
+/* Is the port or uplink 'name' of 'bridge' still defined?  'ids' are the
+ * external_ids that its Interface had, with DEFINITION_MARK. */
+typedef bool host_rows_judge(const char *bridge, const char *name,
+                             const struct smap *ids);
 
 void host_rows_pack(struct json *);
 struct json *host_rows_to_json(const struct ovsrec_open_vswitch *,
                                const struct scope *);
 bool host_rows_merge(struct json *all, const struct json *part,
                      const struct scope *);
+bool host_rows_has_setting(const struct json *, const char *key);
 bool host_rows_conflict(const struct json *,
                         const struct ovsrec_open_vswitch *, const char *key);
 bool host_rows_restore(const struct json *, const struct ovsrec_open_vswitch *,
                        struct ovsdb_idl_txn *);
+bool host_rows_repair(const struct json *, const struct scope *,
+                      host_rows_judge *, const struct ovsrec_open_vswitch *,
+                      struct ovsdb_idl_txn *, struct sset *names);
 
 #endif /* agent/config/host-rows.h */

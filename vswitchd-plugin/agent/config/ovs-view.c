@@ -28,6 +28,8 @@ struct ovs_view {
     unsigned int seqno;         /* Last one that was read. */
     bool has_changed;           /* Since ovs_view_run() returned true... */
     struct scope changes;       /* ...and in what. */
+    bool was_read;              /* Has ovs_view_run() ever returned true? */
+    bool is_partial;            /* Did it last return only some 'changes'? */
 };
 
 static void
@@ -148,7 +150,10 @@ review(const struct ovs_view *view, const struct scope *scope)
 
 /* Takes in what the server sent.  Returns true if the view is complete and
  * has changed since the last call that returned true, and then puts the
- * changes into the empty 'scope'. */
+ * changes into the empty 'scope'.
+ *
+ * While host_backup_is_repairing(), 'scope' has only names of other ports, and
+ * the caller must not widen it.  All changes follow after the repair. */
 bool
 ovs_view_run(struct ovs_view *view, struct scope *scope)
 {
@@ -158,12 +163,21 @@ ovs_view_run(struct ovs_view *view, struct scope *scope)
         view->has_changed = true;
         ovs_names_update(view->idl, &view->changes);
     }
-    host_backup_run();
-    if (!view->has_changed || !ovs_view_is_complete(view)) {
+    host_backup_run(&view->changes);
+
+    bool is_partial = host_backup_is_repairing();
+    if ((!view->has_changed && is_partial == view->is_partial)
+        || !ovs_view_is_complete(view)) {
+        return false;
+    }
+    if (!is_partial) {
+        scope_move(scope, &view->changes);
+    } else if (!host_backup_find_intact(&view->changes, scope)) {
         return false;
     }
     view->has_changed = false;
-    scope_move(scope, &view->changes);
+    view->was_read = true;
+    view->is_partial = is_partial;
     review(view, scope);
     return true;
 }
@@ -186,7 +200,8 @@ ovs_view_get_idl(struct ovs_view *view)
 bool
 ovs_view_is_complete(const struct ovs_view *view)
 {
-    return ovsdb_idl_has_ever_connected(view->idl) && !host_backup_get_hold();
+    return ovsdb_idl_has_ever_connected(view->idl) && !host_backup_get_hold()
+           && (view->was_read || !host_backup_is_repairing());
 }
 
 static void
