@@ -137,9 +137,9 @@ def undo(bed):
              and "='private'" not in xml and "passwd='secret'" in xml, xml)
         own = h1.sh('ovs-vsctl get Open_vSwitch . external_ids:system-id')
         own = own.strip('"\n')
-        for word in (f'host={own},*', 'vlan=5', 'ip=10.0.0.8/24', 'dhcp=true',
-                     'dhcp-routes=true'):
+        for word in f'host={own},*', 'vlan=5', 'ip=10.0.0.8/24', 'dhcp=true':
             want(word in export, f'{word} is not in\n{export}')
+        want('dhcp-routes' not in export, export)
         with unchanged(h1, name):
             want(not changes(h1, attach), 'a change')
             h1.refuses(attach + ' --port other', 'attached to port my-vm')

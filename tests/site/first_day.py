@@ -11,7 +11,7 @@ import threading
 import libvirt_lab
 import nvme_array
 from bed import SANDBOX, SERVERS, Database, id_of, sh
-from commands import ctl, vsctl, wait_for
+from commands import ctl, try_ctl, vsctl, wait_for
 
 UUID = '11111111-2222-4333-8444-555555555555'
 VIRSH = f"""#!/bin/sh
@@ -78,12 +78,19 @@ def type_commands(site):
         assert 'pvrdma-metrics.timer' in (SANDBOX / host / 'units').read_text()
 
     vm = Attached('db1', 'h2', re.search(r'ip=([\d.]+)', block)[1])
-    wait_for('the routes', lambda: vm.ask_routes() == nvme_array.PATHS)
-    assert connect.split()[-1] in nvme_array.PATHS
+    array, own = re.search(r'-a (\S+) -w (\S+)', connect).groups()
+    assert array in nvme_array.PATHS and own == vm.address
     for address in nvme_array.PATHS:    # Those of its discovery log.
         vm.ask('add to=' + address)
     vm.ask('io n=8 size=131072')
     assert vm.disk() == vm.disk_file.read_bytes()
+
+    # It gets routes only if it asks for them.
+    assert not vm.ask_routes()
+    ctl('port-set dvs0 db1 dhcp-routes=true')
+    wait_for('the routes', lambda: vm.ask_routes() == nvme_array.PATHS)
+    wait_for('the warning', lambda: 'loses its routes' in try_ctl(
+        '--dry-run port-set dvs0 db1 dhcp-routes=false').stderr)
 
     # A second run changes nothing, and brings no deleted uplink back.
     ctl(f'uplink-del dvs0 {id_of("h3")} fake1')

@@ -23,6 +23,7 @@ from runner import case, want
 HOSTS = 'h1', 'h2'
 UPLINKS = [(host, f'fake{n}') for host in HOSTS for n in range(len(NETS))]
 STRANGER = NETS[0] + '.99'      # An address that is not admitted.
+ROUTER = '192.168.0.254'        # On the guests' LAN.
 
 
 @dataclasses.dataclass
@@ -81,18 +82,22 @@ def serve(array):
                   f'ln -s {NVMET}/subsystems/{NQN} subsystems/')
 
 
-def connect_command(address, *options):
-    """An emulated machine may stand for longer than NVMe's default of 5 s."""
+def connect_command(guest, address, *options):
+    """Returns what "nvme connect -w" does.  An emulated machine may stand for
+    longer than NVMe's default of 5 s."""
     return (f'echo transport=rdma,traddr={address},trsvcid=4420,nqn={NQN},'
+            f'host_traddr={guest.port.ip},'
             f'{",".join(["keep_alive_tmo=60", *options])} >/dev/nvme-fabrics')
 
 
 def connect(guest, addresses, *options):
+    """The guest's routes lead to the array by its other NIC, as for TCP."""
     guest.wait_ready()
-    guest.run('modprobe nvme_rdma' + ''.join(
-        f'; ip route add {net}.0/24 dev eth0' for net in NETS))
+    guest.run(f'modprobe nvme_rdma; ip route add default via {ROUTER}')
     for address in addresses:
-        guest.run(connect_command(address, *options))
+        guest.run(connect_command(guest, address, *options))
+        route = guest.run('ip route get ' + address)
+        want(f'via {ROUTER} dev eth1' in route, route)
     guest.wait_until('test $(ls -d /sys/block/nvme0c*n1 | wc -l) = '
                      f'{len(addresses)}')
     guest.run('echo round-robin >$(echo /sys/class/nvme-subsystem/*/iopolicy)')
@@ -144,7 +149,7 @@ def empty_host(guest, traffic):
 def four_paths(bed):
     with booted(bed) as (guest, array):
         connect(guest, PATHS)
-        want(not guest.succeeds(connect_command(STRANGER)),
+        want(not guest.succeeds(connect_command(guest, STRANGER)),
              STRANGER + ' is reached')
         said = appctl('pvrdma/history', host=guest.port.host)
         want(STRANGER in said,

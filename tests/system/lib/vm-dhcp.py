@@ -17,7 +17,7 @@ import threading
 from pathlib import Path
 
 sys.dont_write_bytecode = True
-from commands import ctl, on, run_tests, vsctl, wait_for  # noqa: E402
+from commands import ctl, on, run_tests, try_ctl, vsctl, wait_for  # noqa: E402
 from ctl import definitions, refused, warned  # noqa: E402
 from far import kill, restart, rundir  # noqa: E402
 from port_client import ATTRS, HELLO, Endpoint, Place, packet  # noqa: E402
@@ -179,6 +179,39 @@ def test_settings():
         ' -- portgroup-del dvs0 g')
     ctl('apply -', data=before)
     assert definitions() == before
+
+
+def test_new_routes():
+    """Any change that gives a guest another route is warned of."""
+    def routes(words):
+        done = try_ctl(words)
+        assert not done.returncode, done
+        return re.findall('warning: ports? (.*) of switch r: dhcp-routes .* '
+                          'route to (.*) with its', done.stderr)
+
+    asks = 'dhcp=true dhcp-routes=true'
+    ctl('switch-add r -- switch-add-host r h2 -- port-add r quiet '
+        'ip=10.8.0.1/24 dhcp=true')
+    assert not routes('native-add r 192.0.2.1 protocol=nvme')
+    assert not routes(f'portgroup-add r g {asks} -- port-add r a portgroup=g '
+                      f'ip=10.8.0.2/24 -- port-add r b ip=10.8.0.3/24 {asks} '
+                      'peers=192.0.2.2')
+    for words, *wanted in (
+            ('native-add r 192.0.2.2 protocol=nvme', ('a, b', '192.0.2.2')),
+            ('native-add r 192.0.2.3 protocol=nvme', ('a', '192.0.2.3')),
+            ('native-add r 192.0.2.4',),
+            ('native-add r 10.8.0.9,fd00::9 protocol=nvme',),
+            ('native-add r 192.0.2.5 7 protocol=nvme',),
+            ('port-set r b peers=192.0.2.0/30', ('b', '192.0.2.1, 192.0.2.3')),
+            ('port-set r a vlan=7', ('a', '192.0.2.5')),
+            ('port-set r a hca=off',),
+            ('native-add r 192.0.2.6 7 protocol=nvme',),
+            ('port-unset r a hca', ('a', '192.0.2.5, 192.0.2.6')),
+            ('port-set r quiet dhcp-routes=true',),
+            ('port-set r a host=h2',),
+            ('uplink-add r h2 absent1', ('a', '192.0.2.5, 192.0.2.6'))):
+        assert (got := routes(words)) == wanted, (words, got)
+    ctl('--wait=hosts switch-del r')
 
 
 def lease_for(flags):

@@ -15,7 +15,6 @@ from . import Error, Result, complain, reason, run, run_on
 
 OWNER_KEY = 'pvrdma-domain'
 ID_KEY = 'definition-id'
-ROUTES = 'dhcp-routes'          # An option, and the feature of its agents.
 TIMEOUT_S = 30
 HOST_KEYS = ('host', 'hosts', 'requested-host')
 
@@ -187,10 +186,6 @@ class Port:
         address = dhcp_address(settings)
         if address and '/' in address:
             result.append('dhcp=true')
-            if find_setting(settings, ROUTES) is None and all(
-                    ROUTES in row['features']
-                    for row in rows(self.ctl('list', 'Host'))):
-                result.append(f'{ROUTES}=true')
         elif address:
             words = ['port-set', self.switch, self.name, f'ip={address}/24',
                      'dhcp=true']
