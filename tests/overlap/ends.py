@@ -132,13 +132,15 @@ class UsesArray:
 
     switch = 'san'
     disk_file = Path('array.disk')
+    paths = nvme_array.PATHS
+    io = 'size=8192 depth=2'
 
     def start_io(self):
-        ctl(f'--wait=hosts port-set san {self.name} max-rate=4M')
-        for address in nvme_array.PATHS:
+        ctl(f'--wait=hosts port-set {self.switch} {self.name} max-rate=4M')
+        for address in self.paths:
             self.ask('add to=' + address)
         self.ask('io n=8 size=131072')
-        self.ask('start size=8192 depth=2')
+        self.ask('start ' + self.io)
 
     def reset_controller(self, path, is_live=False):
         """The array has a write of that path, if the path is live.  It fetches
@@ -158,7 +160,7 @@ class UsesArray:
         def goes_on():
             now = self.ask('status')
             assert now['fewest'], now
-            return now['done'] > done + 2 and now['live'] == 4
+            return now['done'] > done + 2 and now['live'] == len(self.paths)
 
         done = self.ask('status')['done']
         wait_for('I/O on all paths to the array', goes_on)
@@ -173,6 +175,16 @@ class UsesArray:
 class Database(UsesArray, Guest):
     def __init__(self, name, hosts):
         super().__init__(name, hosts, 'vm-nvme', 'multipath')
+
+
+class StreamDatabase(Database):
+    """Its disk's controllers are ports, the first of them on another host.
+    Its writes are in their capsules."""
+
+    switch = 'dvs0'
+    disk_file = Path('ports.disk')
+    paths = '10.9.1.50', '10.9.1.51'
+    io = 'size=4096 depth=8'
 
 
 class Pair:

@@ -1,8 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
 # Copyright (c) 2026 The ovs-pvrdma authors.
 """The events of a round.  Each undoes itself, and none but crash(),
-gateways(), controller() and rule() may cost a connection.  A feature that
-brings a new event adds it.
+gateways(), controller(), cut_write() and rule() may cost a connection.  A
+feature that brings a new event adds it.
 
 An event takes the bed and its drawn arguments, and may return a remark.  Two
 events that use the same thing do not share a round.
@@ -98,6 +98,16 @@ def change_links(bed, hosts, bad, good, seconds):
 @event(2, 'network', 'hosts', 3.5)
 def outage(bed, host, seconds):
     change_links(bed, [host], 'state 0', 'state 3', seconds)
+
+
+@event(3, 'network', 1)
+def cut_write(bed, seconds):
+    """The VM vs gives a path up while its link is cut under writes.  It has
+    written newer data by its other path when the link returns."""
+    stop = threading.Timer(0.2, bed.ends['vs'].ask, ['lose path=0'])
+    stop.start()
+    outage(bed, bed.far_controller, 2.5 + seconds)
+    stop.join()
 
 
 @event(2, 'network', 'host_pairs', 3.5)

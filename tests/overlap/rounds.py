@@ -20,12 +20,13 @@ import nvme_array
 import versions
 from commands import ctl, on, scaled, wait_for
 from ends import (PROGRAMS, RC, SRQ, UD, Database, Guest, Pair, Process,
-                  resources)
+                  StreamDatabase, resources)
 
 # The RC pairs of each link.  Names begin with p for a process, and v for a VM.
 # po has the last release's library, on a host with that release's agent.
 LINKS = {'pa-pb': 8, 'va-vb': 8, 'va-pb': 16, 'vb-pa': 4, 'pa-po': 8,
          'va-po': 4}
+DATABASES = 'vd', 'vs'
 LINK_MBIT = 60                  # Less than the pairs want.
 GAP_MS = 150
 PATIENCE_S = 40
@@ -44,9 +45,9 @@ class Bed:
     links = tuple(LINKS)
     cm_peer = PROGRAMS / 'cm-peer'
 
-    def __init__(self, seed, n_more):
+    def __init__(self, stack, seed, n_more):
         """Of two agents, that with the lower name opens the streams.  So the
-        seed gives the last release either role."""
+        seed gives the last release either role.  'stack' ends the arrays."""
         self.today = versions.from_environment('PVRDMA_TODAY')
         self.old_host = 'h4' if seed % 2 else 'h1'
         self.new_hosts = a, b, c = [host for host in self.hosts
@@ -59,15 +60,21 @@ class Bed:
         ctl('--wait=hosts', 'switch-add', 'dvs0', '--', 'switch-add-host',
             'dvs0', *self.hosts)
         nvme_array.admit(Database.switch, self.new_hosts)
+        self.far_controller = b
+        stack.enter_context(nvme_array.controllers(
+            'dvs0', StreamDatabase.disk_file,
+            dict(zip((b, a), StreamDatabase.paths))))
         self.ends = {end.name: end for end in (
             *(Process(name, host, self.version_of(host)) for name, host
               in (('pa', a), ('pb', c), ('po', self.old_host))),
             Guest('va', (a, b, c)), Guest('vb', (b, c, a)),
             Guest('vi', (c, a, b), 'vm-nvme', 'initiator'),
-            Guest('vt', (b,), 'vm-nvme', 'target'), Database('vd', (a, c, b)))}
+            Guest('vt', (b,), 'vm-nvme', 'target'), Database('vd', (a, c, b)),
+            StreamDatabase('vs', (a,)))}
         self.idle_agents = self.agents_resources()
         self.ends['vi'].ask('connect to=' + self.ends['vt'].address)
-        self.ends['vd'].start_io()
+        for name in DATABASES:
+            self.ends[name].start_io()
         self.listener = self.start_cm('pb', 'listening', 'accept', '100000')
         self.holder = self.start_cm('pa', 'echo ok', 'hold')
         self.pairs = {link: [] for link in LINKS}
@@ -182,7 +189,8 @@ class Bed:
         wait_for('the handover', lambda: not any(
             'to be replaced' in versions.agent(host, 'pvrdma/show')
             for host in self.new_hosts))
-        self.ends['vd'].check_io()
+        for name in DATABASES:
+            self.ends[name].check_io()
 
     def play(self, round_):
         def run(start, name, *arguments):
@@ -220,7 +228,8 @@ class Bed:
             pair.tell('run', 0)
         findings = self.check('end', is_last=True)
         assert self.ends['vi'].disk() == self.ends['vt'].disk()
-        self.ends['vd'].end_io()
+        for name in DATABASES:
+            self.ends[name].end_io()
         findings += leaks(first_resources, self.ends_resources(),
                           MORE_DESCRIPTORS)
         self.totals['requests'] = sum(map(Pair.n_requests, self.all_pairs()))
@@ -287,8 +296,8 @@ def choose_rounds(bed, options):
         yield options.play or draw(bed, dice, options.events)
 
 
-def play_all(options):
-    bed = Bed(options.seed, options.qps)
+def play_all(stack, options):
+    bed = Bed(stack, options.seed, options.qps)
     for name, host in (place.split('@') for place in options.places):
         if bed.ends[name].host != host:
             bed.play([(0, 'migrate', name, host, 0, 'move')])
@@ -317,6 +326,7 @@ def play_all(options):
 
 
 def main(options):
-    with nvme_array.two_fabrics(Bed.hosts) as array:
+    with nvme_array.two_fabrics(Bed.hosts) as array, \
+            contextlib.ExitStack() as stack:
         array.start(Database.disk_file)
-        return play_all(options)
+        return play_all(stack, options)

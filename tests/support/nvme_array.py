@@ -31,13 +31,13 @@ def check_versions(disk):
 
 
 class Array:
-    def __init__(self, there):
-        self.there, self.process = there, None
+    def __init__(self, there, port='array'):
+        self.there, self.port, self.process = there, port, None
 
     def start(self, *disk):
         self.kill()
         self.process = subprocess.Popen(
-            [*self.there, 'pvrdma-run', '--port=array',
+            [*self.there, 'pvrdma-run', '--port=' + self.port,
              os.environ['PVRDMA_PROGDIR'] + '/nvme-array', '0.0.0.0', *disk],
             stdout=subprocess.PIPE)
         assert self.process.stdout.readline() == b'listening\n'
@@ -46,6 +46,19 @@ class Array:
         if self.process:
             self.process.kill()
             self.process.wait()
+
+
+@contextlib.contextmanager
+def controllers(switch, disk, addresses):
+    """Serves 'disk' by a port of 'switch' on each host of 'addresses'."""
+    with contextlib.ExitStack() as stack:
+        for host, address in addresses.items():
+            ctl(f'--wait=hosts port-add {switch} array-{host} host={host} '
+                f'ip={address}')
+            array = Array(['on', host], 'array-' + host)
+            stack.callback(array.kill)
+            array.start(disk)
+        yield
 
 
 def add_adapter(number, address, hosts, vlan=0):

@@ -7,9 +7,7 @@ given that path up and written newer data.  No version may fall.
 usage: vm-stops.py TEST...
 """
 import contextlib
-import os
 import re
-import subprocess
 import sys
 import time
 
@@ -26,20 +24,6 @@ DATA, AGENTS = ([f'tcp {end} {port} drop' for end in ('sport', 'dport')]
 CAPSULE = 4096
 QEMU_MS = 5000                  # QEMU waits so long for the device's answer.
 TICKS_S = 0.7                   # After which nvme-array can tell a late write.
-
-
-@contextlib.contextmanager
-def controller(host, address):
-    ctl(f'--wait=hosts port-add dvs0 array-{host} host={host} ip={address}')
-    with subprocess.Popen(
-            ['on', host, 'pvrdma-run', f'--port=array-{host}',
-             os.environ['PVRDMA_PROGDIR'] + '/nvme-array', address, DISK],
-            stdout=subprocess.PIPE) as process:
-        try:
-            assert process.stdout.readline() == b'listening\n'
-            yield
-        finally:
-            process.kill()
 
 
 def most(pattern):
@@ -180,7 +164,5 @@ def test_relay_neighbour():
 
 
 ctl('--wait=hosts switch-add dvs0 -- switch-add-host dvs0 h1 h2')
-with contextlib.ExitStack() as stack:
-    for place in CONTROLLERS.items():
-        stack.enter_context(controller(*place))
+with nvme_array.controllers('dvs0', DISK, CONTROLLERS):
     run_tests(globals(), sys.argv[1:])
