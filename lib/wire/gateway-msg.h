@@ -75,7 +75,10 @@ struct gateway_probe {
  * It is refused if gateway_status_need() exceeds 'room'.
  *
  * A Connect command waits until 'nqn' is its host NQN.  Its link ends if there
- * is a 'refusal' then. */
+ * is a 'refusal' then.
+ *
+ * Release 0.9.0 takes 'max_rate' for the end of 'nqn'.  An NQN has at most 223
+ * bytes, so its agent sends zeros there, and its gateway ignores the value. */
 struct gateway_config {
     uint32_t version;
     uint32_t n_routes;
@@ -83,7 +86,8 @@ struct gateway_config {
     uint8_t gid[16];            /* Of the gateway's port. */
     uint64_t room;              /* What the VM's other gateways leave. */
     char refusal[200];          /* Why the VM may not use 'nqn', or empty. */
-    char nqn[GATEWAY_NQN_SIZE]; /* Of a status. */
+    char nqn[GATEWAY_NQN_SIZE - 8];     /* Of a status. */
+    uint64_t max_rate;          /* The VM's, in bits a second; 0: no limit. */
     struct gateway_probe probe;
     struct gateway_route routes[GATEWAY_MAX_ROUTES];
 };
@@ -167,6 +171,7 @@ static_assert(sizeof(struct gateway_route) == 36, "wire format");
 static_assert(sizeof(struct gateway_link) == 88, "wire format");
 static_assert(offsetof(struct gateway_link, n_bytes) == 64, "version 2");
 static_assert(offsetof(struct gateway_config, room) == 32, "version 2");
+static_assert(offsetof(struct gateway_config, probe) == 496, "wire format");
 static_assert(offsetof(struct gateway_config, routes) == 520, "wire format");
 static_assert(offsetof(struct gateway_status, nqn) == 280, "version 2");
 static_assert(offsetof(struct gateway_status, links) == 5352, "wire format");

@@ -49,6 +49,8 @@ step(struct fuzz_input *in)
     default:
         if (how == 31) {
             bed_add_segment();
+        } else if (how >= 28) {
+            bed.window = POOL_PAGE << 4 * (how - 28);
         }
         bed_settle();
         break;

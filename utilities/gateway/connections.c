@@ -498,6 +498,7 @@ connections_run(void)
     if (!config) {
         return -1;
     }
+    links_set_rate(config->max_rate, status.n_links);
 
     int timeout_ms = run_portals();
     FOR_EACH_CONNECTION (c) {

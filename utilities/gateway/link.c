@@ -15,6 +15,8 @@
 #define BATCH 32                /* Completions of one poll. */
 #define STEP_SHIFT 32           /* In a work request's id, above the index. */
 
+static _Atomic uint32_t window = QUEUE_MAX_WINDOW;      /* Of each queue. */
+
 /* The array can fetch nothing after this, however late the main thread is. */
 static void
 fail(struct link *link, const char *what, const char *why)
@@ -42,7 +44,7 @@ post_send(const struct link_side *side, const struct queue_work *work,
                  : IBV_WR_SEND;
     wr->send_flags = work->is_silent ? 0 : IBV_SEND_SIGNALED;
     if (work->step == QUEUE_FETCH || work->step == QUEUE_STORE) {
-        wr->wr.rdma.remote_addr = work->command->address;
+        wr->wr.rdma.remote_addr = work->command->address + work->offset;
         wr->wr.rdma.rkey = work->command->key;
     } else if (work->step == QUEUE_RESPOND) {
         wr->send_flags |= IBV_SEND_INLINE;
@@ -348,6 +350,14 @@ link_init(struct link *link, int wake_fd, int watch_fd)
     link->guest.link = link->array.link = link;
 }
 
+/* The VM may move 'rate' bits a second by all 'n_links', or any number if that
+ * is 0. */
+void
+links_set_rate(uint64_t rate, uint32_t n_links)
+{
+    window = queue_choose_window(rate, n_links);
+}
+
 /* Returns the bytes that a link for 'request' registers, beside its portal's.
  */
 size_t
@@ -383,7 +393,8 @@ link_open(struct link *link, const struct nvme_request *request)
     const struct queue_config config = {
         .depth = depth, .is_admin = !request->queue, .messages = memory,
         .capsules = memory + QUEUE_MESSAGES_SIZE(depth),
-        .pool = &link->portal->pool, .post = post, .wake = resume, .aux = link,
+        .pool = &link->portal->pool, .window = &window, .post = post,
+        .wake = resume, .aux = link,
     };
     const struct ibv_qp_cap array_cap = {
         .max_send_wr = QUEUE_ARRAY_REQUESTS(depth), .max_recv_wr = depth,

@@ -58,6 +58,8 @@ struct link {
     size_t size;                /* Of 'memory'. */
 };
 
+void links_set_rate(uint64_t rate, uint32_t n_links);
+
 void link_init(struct link *, int wake_fd, int watch_fd);
 size_t link_get_size(const struct nvme_request *);
 int link_open(struct link *, const struct nvme_request *);

@@ -8,6 +8,13 @@
 
 #define N_BUCKETS 256
 
+/* At the VM's rate, the windows of all queues together take at most ROUND_MS.
+ * That leaves a lease time for the VM's other gateways.  A window is sized for
+ * MIN_QUEUES, since the VM may connect more queues while one is full. */
+#define ROUND_MS 400
+#define MIN_QUEUES 64
+#define MIN_WINDOW 64
+
 /* A receive of the guest's QP. */
 struct capsule {
     struct list node;           /* In 'arrived', until it has an I/O. */
@@ -18,7 +25,7 @@ struct capsule {
 /* A command.  The guest may send the next one before the response to this one
  * has completed here. */
 struct io {
-    struct list node;           /* In 'idle', in 'ready', or alone. */
+    struct list node;           /* In 'idle', 'moving', 'ready', or alone. */
     struct list id_node;        /* In a bucket of 'open', until the reply. */
     struct nvme_command command;
     struct io *first, *second;  /* The other one of two fused commands. */
@@ -28,6 +35,9 @@ struct io {
     struct pool_request request;        /* Also for the pages of 'second'. */
     struct pool_segment *segment;       /* NULL while it has no pages. */
     uint32_t page;
+
+    uint32_t n_posted;          /* Bytes of its FETCHes, or of its STOREs. */
+    uint32_t piece_size;        /* Of the last one, until that completes. */
 
     bool is_fetching;
     uint8_t n_awaited;          /* Completions of the array's QP. */
@@ -47,10 +57,12 @@ struct queue {
 
     struct list arrived;        /* Capsules, the oldest first. */
     struct list idle;           /* I/Os that are free. */
+    struct list moving;         /* I/Os that wait for the window, in order. */
     struct list ready;          /* I/Os that lack only the lease, in order. */
     struct list open[N_BUCKETS];        /* I/Os without a reply, by id. */
     struct io *unpaired;        /* A first fused command, before the next. */
-    uint32_t n_unanswered;      /* I/Os whose response is not posted. */
+    uint32_t n_unanswered;      /* I/Os that the array is not done with. */
+    uint32_t n_moving_bytes;    /* The sum of all 'piece_size's. */
     uint32_t n_waiting;         /* Requests that the pool has yet to return. */
     uint32_t n_open_writes;
     uint32_t n_passed;          /* Free-running... */
@@ -106,14 +118,12 @@ post(const struct queue *q, struct queue_work work)
 }
 
 static void
-post_io(const struct queue *q, struct io *io, struct queue_work work,
-        bool with_payload)
+post_io(const struct queue *q, struct io *io, struct queue_work work)
 {
     work.index = io - q->ios;
     work.command = &io->command;
-    if (with_payload) {
-        work.payload = payload(io);
-        work.payload_size = io->size;
+    if (work.payload_size) {
+        work.payload = payload(io) + work.offset;
         work.segment = io->segment;
     }
     io->posted_ns = q->now_ns;
@@ -134,6 +144,64 @@ await_reply(const struct queue *q, uint32_t index)
     post(q, (struct queue_work) { .step = QUEUE_REPLY, .index = index,
                                   .message = reply_data(q, index),
                                   .message_size = NVME_RESPONSE_SIZE });
+}
+
+static void
+respond(const struct queue *q, struct io *io)
+{
+    post_io(q, io, (struct queue_work) { .step = QUEUE_RESPOND,
+                                         .message = io->response,
+                                         .message_size = NVME_RESPONSE_SIZE });
+}
+
+/* The window. */
+
+/* Returns the window for each of 'n_queues' of a VM that may move 'rate' bits
+ * a second, or any number if that is 0. */
+uint32_t
+queue_choose_window(uint64_t rate, uint32_t n_queues)
+{
+    uint64_t bytes = rate / NBBY / 1000 * ROUND_MS / MAX(n_queues, MIN_QUEUES);
+
+    return rate ? MIN(MAX(bytes, MIN_WINDOW), QUEUE_MAX_WINDOW)
+                : QUEUE_MAX_WINDOW;
+}
+
+static void
+await_window(struct queue *q, struct io *io)
+{
+    io->n_posted = 0;
+    list_push_back(&q->moving, &io->node);
+}
+
+/* Posts the pieces that fit.  An I/O has one at a time.  The response follows
+ * the last STORE, and completes in its place. */
+static void
+move_payloads(struct queue *q)
+{
+    LIST_FOR_EACH_SAFE (struct io, io, node, &q->moving) {
+        uint32_t window = *q->config.window, left = io->size - io->n_posted;
+        uint32_t size = MIN(left, window);
+        bool responds = size == left && !io->is_fetching;
+
+        if (io->piece_size || q->n_moving_bytes + size > window) {
+            return;
+        }
+        post_io(q, io, (struct queue_work) {
+            .step = io->is_fetching ? QUEUE_FETCH : QUEUE_STORE,
+            .is_silent = responds,
+            .offset = io->n_posted, .payload_size = size,
+        });
+        io->n_posted += size;
+        io->piece_size = size;
+        q->n_moving_bytes += size;
+        if (size == left) {
+            list_remove(&io->node);
+        }
+        if (responds) {
+            respond(q, io);
+        }
+    }
 }
 
 /* From the guest to the array. */
@@ -171,7 +239,7 @@ fill(struct queue *q, struct io *io, struct pool_segment *segment,
     io->segment = io->size ? segment : NULL;
     io->page = page;
     if (io->command.to_array) {
-        post_io(q, io, (struct queue_work) { .step = QUEUE_FETCH }, true);
+        await_window(q, io);
         return;
     }
     if (io->size && io->command.is_inline) {
@@ -267,6 +335,15 @@ renew_lease(struct queue *q, uint64_t posted_ns)
     q->leased_until_ns = MAX(q->leased_until_ns, posted_ns + QUEUE_LEASE_NS);
 }
 
+/* The guest's QP has answered the last request of 'io'. */
+static void
+note_answer(struct queue *q, struct io *io)
+{
+    renew_lease(q, io->posted_ns);
+    q->n_moving_bytes -= io->piece_size;
+    io->piece_size = 0;
+}
+
 /* Returns false, and sees to a new lease, if there is none. */
 static bool
 check_lease(struct queue *q)
@@ -301,11 +378,11 @@ pass(struct queue *q, struct io *io)
                      && q->n_passed - q->n_retired < QUEUE_MAX_SILENT;
     io->pass_number = ++q->n_passed;
     io->n_awaited = is_silent ? 1 : 2;  /* The reply can come first. */
-    post_io(q, io, (struct queue_work) { .step = QUEUE_PASS,
-                                         .is_silent = is_silent,
-                                         .message = command_data(q, io),
-                                         .message_size = NVME_COMMAND_SIZE },
-            io->command.is_inline);
+    post_io(q, io, (struct queue_work) {
+        .step = QUEUE_PASS, .is_silent = is_silent,
+        .message = command_data(q, io), .message_size = NVME_COMMAND_SIZE,
+        .payload_size = io->command.is_inline ? io->size : 0,
+    });
 }
 
 /* Notes the host NQN of the Connect command of 'io'.  Returns false if the
@@ -324,8 +401,8 @@ take_host(struct queue *q, const struct io *io)
     return host && !strncmp(host, q->host, sizeof q->host);
 }
 
-/* Goes on with the commands that have waited for pages, for the lease, or for
- * the agent.  Returns as queue_complete(). */
+/* Goes on with the commands that have waited for pages, the window, the lease
+ * or the agent.  Returns as queue_complete(). */
 const char *
 queue_resume(struct queue *q, uint64_t now_ns)
 {
@@ -336,6 +413,7 @@ queue_resume(struct queue *q, uint64_t now_ns)
         q->n_waiting--;
         start(q, LIST_ELEMENT(r, struct io, request));
     }
+    move_payloads(q);
     if (list_is_empty(&q->ready) || !check_lease(q)) {
         return NULL;
     }
@@ -402,13 +480,10 @@ respond_if_due(struct queue *q, struct io *io)
 
             q->facts.ana = ana ? ana : q->facts.ana;
         }
-        post_io(q, io, (struct queue_work) { .step = QUEUE_STORE,
-                                             .is_silent = true }, true);
+        await_window(q, io);
+    } else {
+        respond(q, io);
     }
-    post_io(q, io, (struct queue_work) { .step = QUEUE_RESPOND,
-                                         .message = io->response,
-                                         .message_size = NVME_RESPONSE_SIZE },
-            false);
 }
 
 static const char *
@@ -461,7 +536,7 @@ finish(struct queue *q, struct io *io)
     }
     q->facts.is_live = q->facts.is_live
                        || nvme_response_is_success(io->response);
-    renew_lease(q, io->posted_ns);
+    note_answer(q, io);
     release_pages(q, io);
     list_push_back(&q->idle, &io->node);
 }
@@ -480,8 +555,10 @@ queue_complete(struct queue *q, enum queue_step step, uint32_t index,
         violation = handle_capsule(q, index, size);
         break;
     case QUEUE_FETCH:
-        renew_lease(q, q->ios[index].posted_ns);
-        note_filled(q, &q->ios[index]);
+        note_answer(q, &q->ios[index]);
+        if (q->ios[index].n_posted == q->ios[index].size) {
+            note_filled(q, &q->ios[index]);
+        }
         break;
     case QUEUE_PROBE:
         renew_lease(q, q->probed_ns);
@@ -498,6 +575,7 @@ queue_complete(struct queue *q, enum queue_step step, uint32_t index,
         finish(q, &q->ios[index]);
         break;
     case QUEUE_STORE:
+        note_answer(q, &q->ios[index]);
         break;
     }
     return violation ? violation : advance(q);
@@ -602,6 +680,7 @@ queue_create(const struct queue_config *config)
     pool_join(&q->user, config->wake, config->aux);
     list_init(&q->arrived);
     list_init(&q->idle);
+    list_init(&q->moving);
     list_init(&q->ready);
     for (size_t i = 0; i < N_BUCKETS; i++) {
         list_init(&q->open[i]);

@@ -24,6 +24,10 @@
  * data all that time.  So the queue goes on probing then, and fails when it
  * has lost the guest (CM_MSG_FENCES).
  *
+ * An answer shows only that the guest's QP was there when the request was
+ * posted.  So no request may wait long behind others.  The QP has at most a
+ * *window* of payload to move, and a larger payload goes in pieces.
+ *
  * Connect waits until the agent has admitted its host NQN.  A queue has one.
  *
  * A capsule is copied out of its receive, which is posted again at once.  So a
@@ -48,6 +52,7 @@
 
 #define QUEUE_LEASE_NS CLOCK_NS_PER_S
 #define QUEUE_LOST_NS (CM_LOST_MS * CLOCK_NS_PER_MS)
+#define QUEUE_MAX_WINDOW (2U << 20)
 
 /* For a queue of DEPTH commands: its receives on the guest's QP, and the
  * requests that this QP may have to hold.  The array's QP needs DEPTH
@@ -69,9 +74,9 @@
 enum queue_step {
     /* On the guest's QP. */
     QUEUE_CAPSULE,              /* A receive. */
-    QUEUE_FETCH,                /* A READ, into the payload. */
+    QUEUE_FETCH,                /* A READ, into a piece of the payload. */
     QUEUE_PROBE,                /* A WRITE of no bytes. */
-    QUEUE_STORE,                /* A WRITE of the payload. */
+    QUEUE_STORE,                /* A WRITE of such a piece. */
     QUEUE_RESPOND,              /* An inline SEND. */
 
     /* On the array's. */
@@ -88,6 +93,7 @@ struct queue_work {
     uint32_t message_size;
     uint8_t *payload;           /* In 'segment'. */
     uint32_t payload_size;
+    uint32_t offset;            /* Of 'payload' in the guest's buffer. */
     const struct pool_segment *segment;
     const struct nvme_command *command;         /* With the guest's buffer. */
 };
@@ -99,6 +105,7 @@ struct queue_config {
     uint8_t *capsules;          /* For the guest's QP. */
     uint8_t *messages;          /* For the array's QP. */
     struct pool *pool;
+    const _Atomic uint32_t *window;     /* Of queue_choose_window(). */
     void (*post)(void *aux, const struct queue_work *);
     void (*wake)(void *aux);    /* Calls queue_resume(); see pool_join(). */
     void *aux;
@@ -114,6 +121,8 @@ struct queue_facts {
      * command is Connect, and the guest uses no path before that response. */
     bool is_live;
 };
+
+uint32_t queue_choose_window(uint64_t rate, uint32_t n_queues);
 
 struct queue *queue_create(const struct queue_config *);
 void queue_destroy(struct queue *);

@@ -124,6 +124,11 @@ post(void *aux, const struct queue_work *work)
                                            : BED_DEPTH));
     if (work->step == QUEUE_PASS) {
         hold(work);
+    } else if (work->payload_size) {
+        bed.n_posted_bytes += work->payload_size;
+        FUZZ_CHECK(bed.n_posted_bytes <= bed.window
+                   && work->offset + work->payload_size
+                      <= work->command->size);
     }
 }
 
@@ -170,10 +175,12 @@ bed_start(void)
     memset(&bed, 0, sizeof bed);
     pool_init(&bed.pool);
     bed_add_segment();
+    bed.window = QUEUE_MAX_WINDOW;
     bed.now_ns = 2 * QUEUE_LEASE_NS;
     bed.queue = queue_create(&(struct queue_config) {
         .depth = BED_DEPTH, .is_admin = true, .capsules = capsules,
-        .messages = messages, .pool = &bed.pool, .post = post, .wake = wake,
+        .messages = messages, .pool = &bed.pool, .window = &bed.window,
+        .post = post, .wake = wake,
     });
 }
 
@@ -205,10 +212,17 @@ bed_run_guest(void)
     if (!work) {
         return false;
     }
+    bed.n_posted_bytes -= work->payload_size;
+    if (bed.rate) {
+        bed.now_ns += work->payload_size * CLOCK_NS_PER_S / bed.rate;
+    }
     if (work->step == QUEUE_STORE) {
         check_marks(work->payload, work->payload_size, work->command->id,
                     true);
-        bed.n_stored++;
+        bed.n_stored += work->offset + work->payload_size
+                        == work->command->size;
+    }
+    if (work->is_silent) {
         return true;
     }
     if (work->step == QUEUE_FETCH) {

@@ -7,8 +7,8 @@
 /* A guest, an array and their QPs around one queue of a gateway, for its unit
  * test and its fuzzer.  The bed aborts if the queue overruns a work queue,
  * changes a command, parts fused commands, gives two commands one page, passes
- * a command without a lease, gives either side another command's data, or
- * keeps a page after its end. */
+ * a command without a lease, gives either side another command's data, posts
+ * more than its window, or keeps a page after its end. */
 
 #include "gateway/queue.h"
 
@@ -40,6 +40,8 @@ extern struct bed {
     bool other_host;            /* The guest names a second host NQN. */
     bool is_woken;              /* The pool has asked for queue_resume(). */
     const char *violation;      /* After it, all steps do nothing. */
+    _Atomic uint32_t window;    /* A multiple of POOL_PAGE. */
+    uint64_t rate;              /* Bytes a second of the guest's QP, or 0. */
     uint64_t now_ns;
     uint64_t proven_ns;         /* The guest has answered a request of then. */
     struct bed_fifo capsules, to_guest, replies, to_array;
@@ -48,6 +50,7 @@ extern struct bed {
     unsigned int next_number;   /* The command that must be passed next, or 0.
                                  */
     unsigned int n_sent, n_passed, n_stored, n_responses;
+    uint32_t n_posted_bytes;    /* In 'to_guest'. */
     uint32_t passed_size;       /* Of the last capsule. */
     struct bed_held held[BED_DEPTH];
     unsigned int n_held;

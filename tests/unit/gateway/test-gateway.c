@@ -358,6 +358,62 @@ test_gateway_leaves_without_its_guest(void)
     }
 }
 
+/* The bed checks the window, and the data of each piece. */
+static void
+test_gateway_moves_pieces(void)
+{
+    bed_start();
+    bed.window = 3 * POOL_PAGE;
+    for (int id = 0; id < 4; id++) {
+        send_keyed(id % 2 ? READ : WRITE, id, 10 * POOL_PAGE + id);
+    }
+    for (int id = 0; id < 4; id++) {
+        bed_reply(0, 0, true);
+    }
+    bed_run_guest();
+    bed.window = QUEUE_MAX_WINDOW;      /* While a piece is under way. */
+    bed_settle();
+    CU_ASSERT(!bed.violation && bed.n_responses == 4 && bed.n_stored == 2);
+}
+
+/* Each command takes longer than QUEUE_LOST_NS, and a write stays open. */
+static void
+test_gateway_keeps_a_busy_guest(void)
+{
+    for (int opcode = WRITE; opcode <= READ; opcode++) {
+        const uint8_t command[64] = { opcode, 0, 2, [34] = MOST >> 16,
+                                      [39] = KEYED };
+
+        bed_start();
+        send_keyed(WRITE, 1, 8192);
+        bed.window = 4 * POOL_PAGE;
+        bed.rate = MOST / 10;
+        bed_send(command, 64);
+        bed_reply(1, 0, true);
+        while (bed_run_guest()) {
+            bed_watch();
+            CU_ASSERT(bed.now_ns < bed.proven_ns + QUEUE_LEASE_NS);
+        }
+        CU_ASSERT(!bed.violation && bed.n_passed == 2
+                  && bed.now_ns > 3 * QUEUE_LOST_NS);
+    }
+}
+
+/* From 1 Mbit/s on, all full windows together take less than half a lease. */
+static void
+test_gateway_chooses_its_window(void)
+{
+    CU_ASSERT(queue_choose_window(0, 1) == QUEUE_MAX_WINDOW);
+    CU_ASSERT(queue_choose_window(UINT64_MAX, 1) == QUEUE_MAX_WINDOW);
+    CU_ASSERT(queue_choose_window(1, GATEWAY_MAX_LINKS) > 0);
+    for (uint64_t rate = 1 << 20; rate < UINT64_C(1) << 40; rate *= 2) {
+        for (uint32_t n = 1; n <= GATEWAY_MAX_LINKS; n *= 2) {
+            CU_ASSERT((uint64_t) queue_choose_window(rate, n) * n * NBBY
+                      <= rate / 2);
+        }
+    }
+}
+
 static void
 test_gateway_quiesces(void)
 {
@@ -467,6 +523,9 @@ main(void)
           test_gateway_passes_only_an_admitted_host },
         { "no late write", test_gateway_passes_no_late_write },
         { "a lost guest", test_gateway_leaves_without_its_guest },
+        { "pieces", test_gateway_moves_pieces },
+        { "a busy guest", test_gateway_keeps_a_busy_guest },
+        { "windows", test_gateway_chooses_its_window },
         { "quiescing", test_gateway_quiesces },
         { "ANA", test_gateway_reads_ana },
         { "limits", test_gateway_lowers_limits },

@@ -455,6 +455,7 @@ configure(struct gateway *g)
                         &g->port->path, g->uplink,
                         ended && g->retirement ? ended : "");
     judge_nqn(g, &config);
+    config.max_rate = g->settings.max_rate;
     config.probe = g->probe;
     gateway_process_configure(&g->process, &config);
     free(key);
