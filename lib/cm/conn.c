@@ -353,11 +353,14 @@ handle_failure(struct cm_conn *conn, const struct port_msg_cm *in,
                                           : same(conn->peer, in->peer);
     bool has_no_keeps = conn->state == CM_ESTABLISHED
                         && cm_conn_is_redirected(conn);
+    bool asks_again = has_no_keeps
+                      || (conn->state == CM_ESTABLISHED && in->error == ENOBUFS
+                          && !(msg->flags & CM_MSG_SUM));
 
     if (!counts) {
         return;
     }
-    if (has_no_keeps && in->error != ECONNREFUSED
+    if (asks_again && in->error != ECONNREFUSED
         && !(in->hdr.flags & PORT_CM_NO_PORT)) {
         conn->owes_keep = true;         /* The peer may have ended. */
     } else if (in->error != ENOBUFS
@@ -386,6 +389,18 @@ handle_gone(struct cm_table *table, const struct port_msg_cm *in)
         if (same(conn->peer_gid, in->peer_gid) && conn->state == CM_REQ_SENT
             && !knows_peer(conn)) {
             send_msg(conn, conn->sent);         /* It may have had the REQ. */
+        }
+    }
+}
+
+static void
+handle_resume(struct cm_table *table, const struct port_msg_cm *in)
+{
+    struct list *its = cm_table_by_peer(table, in->peer);
+
+    FOR_EACH_BY_PEER (conn, its) {
+        if (same(conn->peer_gid, in->peer_gid) && same(conn->peer, in->peer)) {
+            cm_conn_resume(conn);
         }
     }
 }
@@ -460,6 +475,9 @@ cm_table_receive(struct cm_table *table, const struct port_msg_cm *in)
     memcpy(&msg, in->data, sizeof msg);
     if (in->hdr.flags & PORT_CM_GONE) {
         handle_gone(table, in);
+        return;
+    } else if (in->hdr.flags & PORT_CM_RESUME) {
+        handle_resume(table, in);
         return;
     } else if (!cm_msg_check(&msg, in->size)) {
         return;
@@ -546,8 +564,9 @@ cm_conn_tick(struct cm_conn *conn)
     }
 }
 
-/* Repeats what the old agent may have lost, and makes 'conn' known to a new
- * one. */
+/* Repeats what an agent or a control connection may have lost, and makes
+ * 'conn' known to a new agent.  A peer that has ended 'conn' answers a KEEP
+ * with a REJ. */
 void
 cm_conn_resume(struct cm_conn *conn)
 {

@@ -60,8 +60,8 @@ struct cm_conn {
     bool datagram;              /* It ends with the REP. */
 
     uint8_t state;              /* enum cm_state. */
-    bool owes_keep;             /* At the next tick: a sum was wrong, or the
-                                 * only KEEP has come back. */
+    bool owes_keep;             /* At the next tick: a sum was wrong, or its
+                                 * KEEP has come back. */
     uint8_t n_failed;           /* Undelivered since the peer was heard. */
     uint32_t n_ticks;           /* Spent in 'state', or since its last sum. */
     struct cm_msg sent;         /* The last REQ, REP, REJ or DREQ. */

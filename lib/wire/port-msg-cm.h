@@ -77,6 +77,11 @@ struct port_msg_cm_lookup {
  * 'peer_gid'.  Its GID is in 'peer', and its service in 'service'. */
 #define PORT_CM_REDIRECT 4
 
+/* From the agent, without data: the control connection to the host of 'peer'
+ * has broken or returned, so messages to and from 'peer' may be lost.  The
+ * receiver is to repeat what is unanswered, and to ask for the rest. */
+#define PORT_CM_RESUME 8
+
 struct port_msg_cm {
     struct port_msg_hdr hdr;
     uint8_t own_gid[16];        /* A GID of the sender's port. */

@@ -106,6 +106,7 @@ host_down(const char *host)
     history_add("host %s is not reached%s", host,
                 has_business(host) ? "" : ", and no traffic goes there");
     far_wish_host_down(host);
+    cm_host_down(host);
     far_rules_forget_host(host);
 }
 

@@ -147,6 +147,24 @@ test_cm_sums_peer_is_gone(void)
     CU_ASSERT(both_have(0));
 }
 
+/* A DREQ was lost, and the first KEEPs find its sender's agent not ready. */
+static void
+test_cm_sums_resume(void)
+{
+    struct port_msg_cm resume = { .hdr.flags = PORT_CM_RESUME };
+
+    begin();
+    cm_table_remove(&ends[1].conns[7]);
+    memcpy(resume.peer, ends[0].conns[0].peer, sizeof resume.peer);
+    ends[0].error = ENOBUFS;
+    cm_table_receive(&ends[0].table, &resume);
+    deliver();
+    ends[0].error = 0;
+    tick(1);
+    CU_ASSERT(both_have(N_CONNS - 1));
+    CU_ASSERT(tick(KEEP_TICKS) <= 4);
+}
+
 /* Requests that a full backlog drops need all their repeats. */
 static void
 test_cm_sums_repeats(void)
@@ -207,6 +225,7 @@ main(void)
         { "idle", test_cm_sums_idle },
         { "differ", test_cm_sums_differ },
         { "peer is gone", test_cm_sums_peer_is_gone },
+        { "resume", test_cm_sums_resume },
         { "repeats", test_cm_sums_repeats },
         { "repeated DREQ", test_cm_sums_repeated_dreq },
         { "short message", test_cm_sums_short_message },

@@ -32,6 +32,7 @@
 #include "openvswitch/hmap.h"
 #include "openvswitch/poll-loop.h"
 #include "openvswitch/vlog.h"
+#include "sset.h"
 #include "timeval.h"
 #include "util.h"
 #include "wire/cm-msg.h"
@@ -79,6 +80,9 @@ static struct hmap services = HMAP_INITIALIZER(&services);
 static struct ovs_list waiting = OVS_LIST_INITIALIZER(&waiting);
 static long long int due = LLONG_MAX;   /* When the first has waited. */
 static bool may_retry;                  /* What waits for OWN_HOST. */
+
+/* Hosts whose control connections have broken or come up in this round. */
+static struct sset changed_hosts = SSET_INITIALIZER(&changed_hosts);
 
 static const uint8_t nobody[PORT_CM_ID_SIZE];
 
@@ -438,6 +442,33 @@ unless_new(int error)
     return registry_is_resuming() ? ENOBUFS : error;
 }
 
+/* Is the process of the gateway at 'port' known, or known to have ended?  A
+ * new agent then expects no further session there. */
+static bool
+is_settled_gateway(const struct port *port)
+{
+    const struct gateway *g = gateways_find_owner(port);
+    bool is_settled = g && g->process.socket.fd < 0;
+    const struct session *s = NULL;
+
+    if (g) {
+        LIST_FOR_EACH (s, node, &port->sessions) {
+            is_settled = is_settled || s->cm;
+        }
+    }
+    return is_settled;
+}
+
+/* As cm_deliver(), but a named endpoint may be yet to find a new agent. */
+static int
+deliver_or_await(const struct port *port, const struct port_msg_cm *msg)
+{
+    int error = cm_deliver(port, msg);
+
+    return error == ECONNREFUSED && memcmp(msg->peer, nobody, sizeof nobody)
+           && !is_settled_gateway(port) ? unless_new(error) : error;
+}
+
 /* Returns the same for each repeat of the request 'msg'. */
 uint32_t
 cm_hash_attempt(const struct port_msg_cm *msg)
@@ -477,9 +508,11 @@ knows_ports(void)
     return cluster_is_connected() && !grace_period_is_open();
 }
 
-/* 'msg', which 'end' said, was not delivered. */
+/* 'msg', which 'end' said, was not delivered.  'has_no_port' is true if the
+ * peer's port is known to be gone, although the view still has it. */
 static void
-give_back(struct cm_end *end, const struct port_msg_cm *msg, int error)
+give_back(struct cm_end *end, const struct port_msg_cm *msg, int error,
+          bool has_no_port)
 {
     bool asks = !memcmp(msg->peer, nobody, sizeof nobody);
     struct port_msg_cm out = *msg;
@@ -498,8 +531,10 @@ give_back(struct cm_end *end, const struct port_msg_cm *msg, int error)
     note_denial(end->session->port, NULL, msg, error);
     port_msg_init(&out.hdr, PORT_MSG_CM, sizeof out, 0);
     out.error = error;
-    if (error == EHOSTUNREACH && (asks || (end->session->vm && knows_ports()))
-        && !is_of_port(end->session->port, msg->peer_gid)) {
+    if (error == EHOSTUNREACH
+        && (has_no_port
+            || ((asks || (end->session->vm && knows_ports()))
+                && !is_of_port(end->session->port, msg->peer_gid)))) {
         out.hdr.flags = PORT_CM_NO_PORT;
     }
     cm_tell(end, &out);
@@ -575,12 +610,15 @@ route(struct cm_end *end, const struct port_msg_cm *msg, const char **hostp)
     } else if (d.answer == PORT_ANSWER_WAITING && !d.dst && !d.native) {
         return ENOBUFS;                 /* A VM is moving. */
     } else if (port_cm_is_native(msg->peer) || (asks && d.native)) {
-        return cm_native_send(end, msg, &d);
+        int error = cm_native_send(end, msg, &d);
+
+        return error == ECONNREFUSED && !asks ? unless_new(error) : error;
     } else if ((d.path == PORT_PATH_NONE && !waits) || !d.dst) {
         return d.error ? d.error : unless_new(EHOSTUNREACH);
     } else if (!path_is_far(d.dst)) {
-        return cm_deliver(CONTAINER_OF(CONST_CAST(struct path_port *, d.dst),
-                                       struct port, path), msg);
+        return deliver_or_await(
+            CONTAINER_OF(CONST_CAST(struct path_port *, d.dst), struct port,
+                         path), msg);
     }
     *hostp = d.dst->host->name;
     peers_want(*hostp);
@@ -600,15 +638,13 @@ send_message(struct cm_end *end, const struct port_msg_cm *msg)
     int error = port_has_gid(port, msg->own_gid) ? route(end, msg, &host)
                                                  : EADDRNOTAVAIL;
 
-    if (error == ECONNREFUSED && memcmp(msg->peer, nobody, sizeof nobody)) {
-        error = unless_new(error);
-    }
-    if (!error) {
+    if (!error || error == EAGAIN) {
         note_partner(end, msg->peer, msg->own_gid, msg->peer_gid);
-    } else if (error == EAGAIN && end->n_waiting < MAX_WAITING) {
+    }
+    if (error == EAGAIN && end->n_waiting < MAX_WAITING) {
         put_off(end, msg, host);
-    } else {
-        give_back(end, msg, error == EAGAIN ? ENOBUFS : error);
+    } else if (error) {
+        give_back(end, msg, error == EAGAIN ? ENOBUFS : error, false);
     }
 }
 
@@ -737,7 +773,7 @@ take_far(const struct port *port, const char *host, const char *from,
     }
     return asks && d.verdict != PATH_VERDICT_PASS ? ENOBUFS
            : d.path == PORT_PATH_TCP || d.path == PORT_PATH_HCA
-           ? cm_deliver(port, msg) : unless_new(EHOSTUNREACH);
+           ? deliver_or_await(port, msg) : unless_new(EHOSTUNREACH);
 }
 
 void
@@ -755,9 +791,6 @@ cm_handle_far(const char *host, const struct json *params)
     const struct port *port = far_held_find_port(bridge, from, msg.peer_gid);
     int error = port ? take_far(port, host, from, &msg)
                      : unless_new(EHOSTUNREACH);
-    if (error == ECONNREFUSED && memcmp(msg.peer, nobody, sizeof nobody)) {
-        error = unless_new(error);
-    }
     if (error == EHOSTUNREACH && port
         && (port_stands_by(port)
             || logical_port_follows_vm(logical_port_lookup(bridge, from)))) {
@@ -770,19 +803,37 @@ cm_handle_far(const char *host, const struct json *params)
             note_denial(port, host, &msg, error);
         }
         far_put_number(json, "error", error);
+        json_object_put(json, "no_port", json_boolean_create(!port));
         peers_send(host, "cm-failed", json);
     }
 }
 
-/* Is 'host' where messages of 'port' for 'gid' go?  What it gives back may be
- * sent again in the name of whom it names: to nobody but 'host', then. */
-static bool
-is_way(const char *host, const struct port *port, const uint8_t gid[16])
+/* 'host' has given 'msg' of 'end' back, with 'params'.  That counts only where
+ * such messages go to 'host', since a request may be sent again in the name of
+ * 'end'. */
+static void
+take_back(struct cm_end *end, const char *host, const struct port_msg_cm *msg,
+          const struct json *params)
 {
     struct path_decision d;
 
-    path_decide(registry_get_view(), &port->path, gid, PORT_QP_RC, &d);
-    return path_is_at(d.dst, host, NULL);
+    path_decide(registry_get_view(), &end->session->port->path, msg->peer_gid,
+                PORT_QP_RC, &d);
+
+    bool asks = !memcmp(msg->peer, nobody, sizeof nobody);
+    if (path_is_at(d.dst, host, NULL)) {
+        /* A gateway's port never moves, and a new agent has it at once.  The
+         * database may hear of its end much later. */
+        bool is_gone = !asks && d.dst->gateway_for
+                       && far_get_bool(params, "no_port");
+
+        give_back(end, msg,
+                  is_gone ? EHOSTUNREACH : (int) far_number(params, "error"),
+                  is_gone);
+    } else if (!d.dst && !d.native && find_partner(end, msg->peer,
+                                                   msg->peer_gid)) {
+        give_back(end, msg, ENOBUFS, false);    /* The port went meanwhile. */
+    }
 }
 
 /* 'host' could not deliver what a session of ours said to a port there. */
@@ -791,7 +842,6 @@ cm_handle_failed(const char *host, const struct json *params)
 {
     struct port_msg_cm msg;
     struct cm_end *end;
-    uint32_t error = far_number(params, "error");
 
     if (!cm_msg_from_json(params, &msg)) {
         return;
@@ -801,10 +851,9 @@ cm_handle_failed(const char *host, const struct json *params)
 
         if (!memcmp(end->id, msg.own, sizeof end->id)
             && port_has_gid(port, msg.own_gid)
-            && is_way(host, port, msg.peer_gid)
             && session_takes(end->session, backlog_cause_of(msg.peer_gid),
                              SESSION_MAX_QUEUE)) {
-            give_back(end, &msg, error);
+            take_back(end, host, &msg, params);
         }
     }
 }
@@ -848,9 +897,45 @@ retry(const char *host)
         stop_waiting(w);
         if (in_vain) {
             give_back(end, &msg, may_come || concerns_pod(end, &msg)
-                                 ? ENOBUFS : EHOSTUNREACH);
+                                 ? ENOBUFS : EHOSTUNREACH, false);
         } else {
             send_message(end, &msg);
+        }
+    }
+}
+
+/* May messages between 'end' and 'p' have gone by one of 'changed_hosts'?  A
+ * gateway's port can be gone before its host is missed. */
+static bool
+may_have_missed(const struct cm_end *end, const struct partner *p)
+{
+    struct path_decision d;
+
+    path_decide_unjudged(registry_get_view(), &end->session->port->path,
+                         p->gid, &d);
+    return path_is_far(d.dst)
+           ? sset_contains(&changed_hosts, d.dst->host->name)
+           : end->session->vm && !d.dst && !port_cm_is_native(p->id);
+}
+
+static void
+resume_partners(const struct cm_end *end)
+{
+    const struct partner *p = NULL;
+
+    HMAP_FOR_EACH (p, node, &end->partners) {
+        struct port_msg_cm msg = { .size = 0 };
+
+        if (may_have_missed(end, p)
+            && session_takes(end->session, backlog_cause_of(p->gid),
+                             MAX_UNREAD)) {
+            port_msg_init(&msg.hdr, PORT_MSG_CM, sizeof msg, 0);
+            msg.hdr.flags = PORT_CM_RESUME;
+            memcpy(msg.own_gid, p->own_gid, sizeof msg.own_gid);
+            memcpy(msg.peer_gid, p->gid, sizeof msg.peer_gid);
+            memcpy(msg.own, end->id, sizeof msg.own);
+            memcpy(msg.peer, p->id, sizeof msg.peer);
+            cm_tell(end, &msg);
         }
     }
 }
@@ -860,6 +945,16 @@ void
 cm_host_up(const char *host)
 {
     retry(host);
+    sset_add(&changed_hosts, host);
+}
+
+/* That connection has broken.  A connection to a gateway then asks until it
+ * has an answer, which also keeps 'host' dialed. */
+void
+cm_host_down(const char *host)
+{
+    sset_add(&changed_hosts, host);
+    poll_immediate_wake();
 }
 
 /* The switch changed: a request may have its verdict. */
@@ -882,6 +977,14 @@ cm_run(void)
     if (gateways_run() || may_retry) {
         may_retry = false;
         retry(OWN_HOST);
+    }
+    if (!sset_is_empty(&changed_hosts)) {
+        const struct cm_end *end = NULL;
+
+        HMAP_FOR_EACH (end, node, &ends) {
+            resume_partners(end);
+        }
+        sset_clear(&changed_hosts);
     }
     handover_run();
     path_checks_run();

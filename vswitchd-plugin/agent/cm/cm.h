@@ -12,6 +12,8 @@
  * see wire/port-msg-cm.h.  Keeps who takes part, which services are to be had
  * at a port, and who has exchanged messages with whom: a session that ends is
  * gone for its partners, too, who may have nothing else by which to know.
+ * When a control connection breaks or returns, sessions ask their partners on
+ * that host what they have missed (PORT_CM_RESUME).
  *
  * Place: agent/handlers.c and agent/far.c bring messages.
  *
@@ -39,6 +41,7 @@ struct json *cm_services_to_json(const struct session *);
 void cm_handle_far(const char *host, const struct json *params);
 void cm_handle_failed(const char *host, const struct json *params);
 void cm_host_up(const char *host);
+void cm_host_down(const char *host);
 void cm_recheck(void);
 void cm_run(void);
 void cm_wait(void);
