@@ -219,11 +219,23 @@ get_rq_psn(void *aux, uint32_t qpn, uint32_t *psnp)
     return qpn & 1;
 }
 
+static uint32_t
+get_sq_index(void *aux, uint32_t qpn)
+{
+    return qpn;
+}
+
+static void
+fail_qp(void *aux, uint32_t qpn)
+{
+}
+
 int
 LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    static const struct cm_proxy_ops ops = { to_guest, to_peer, is_native_qp,
-                                             get_rq_psn };
+    static const struct cm_proxy_ops ops = {
+        to_guest, to_peer, is_native_qp, get_rq_psn, get_sq_index, fail_qp,
+    };
     struct cm_proxy *proxy = cm_proxy_create(&ops, NULL);
     struct fuzz_input in = { data, size };
 

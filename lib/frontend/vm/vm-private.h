@@ -438,6 +438,7 @@ vm_qp_state(const struct vm_qp *qp)
 /* objects/vm-stop.c */
 int vm_stop_run(struct vm_device *, uint32_t qpn);
 void vm_stop_before_destroy(struct vm_qp *);
+void vm_stop_before_qp_reset(struct vm_qp *);
 void vm_stop_before_reset(struct vm_device *);
 
 /* rings/vm-wqe.c */

@@ -74,14 +74,31 @@ is_native_qp(void *aux, uint32_t qpn)
     return qpn == native_qpn;
 }
 
-/* Of the guest's QPs from GUEST_QPN on.  0: it is not known. */
-static uint32_t rq_psns[3];
+#define N_QUEUES 65
+
+/* Of the guest's QPs from GUEST_QPN on.  A PSN of 0 is not known. */
+static uint32_t rq_psns[N_QUEUES];
+static uint32_t sq_indices[N_QUEUES];
+static bool has_failed[N_QUEUES];
+static uint16_t controller_id;  /* In the next request to a gateway. */
 
 static bool
 get_rq_psn(void *aux, uint32_t qpn, uint32_t *psnp)
 {
     *psnp = rq_psns[qpn - GUEST_QPN];
     return *psnp;
+}
+
+static uint32_t
+get_sq_index(void *aux, uint32_t qpn)
+{
+    return sq_indices[qpn - GUEST_QPN];
+}
+
+static void
+fail_qp(void *aux, uint32_t qpn)
+{
+    has_failed[qpn - GUEST_QPN] = true;
 }
 
 static void
@@ -100,13 +117,16 @@ quiet(void)
 static void
 start(void)
 {
-    static const struct cm_proxy_ops ops = { to_guest, to_peer, is_native_qp,
-                                             get_rq_psn };
+    static const struct cm_proxy_ops ops = {
+        to_guest, to_peer, is_native_qp, get_rq_psn, get_sq_index, fail_qp,
+    };
 
     cm_proxy_destroy(proxy);
     proxy = cm_proxy_create(&ops, NULL);
     own = own4;
     peer = peer4;
+    controller_id = 0;
+    memset(has_failed, 0, sizeof has_failed);
     drain();
 }
 
@@ -1047,6 +1067,7 @@ connect_queue(int queue, const uint8_t gateway[16], uint8_t flags)
     begin_req(GUEST_ID + queue);
     put(32, 4, (GUEST_QPN + queue) << 8 | 3);
     put(140 + 36, 4, queue << 8);
+    put(140 + 36 + 8, 2, controller_id);
     send_mad();
     CU_ASSERT(peer_gets(CM_MSG_REQ));
     number = ntohl(msg.from);
@@ -1164,6 +1185,75 @@ test_cm_silent_gateway_is_awaited_once(void)
     CU_ASSERT(stop_at(2, now_ms) >= 2 * (int64_t) CM_FENCE_MS);
 }
 
+/* As stop_at(), while the gateway probes each QP from 'first' on once a second
+ * until it has failed.  The guest goes on posting to 'busy'. */
+static int64_t
+stop_among_probes(int queue, int64_t now_ms, int first, int busy)
+{
+    bool gave_up = false;
+
+    cm_fence_stop(proxy, GUEST_QPN + queue, now_ms);
+    while (cm_fence_run(proxy, GUEST_QPN + queue, now_ms, &gave_up)) {
+        now_ms++;
+        sq_indices[busy] += now_ms % 250 == 0;
+        for (int i = first; i < N_QUEUES; i++) {
+            rq_psns[i] += rq_psns[i] && !has_failed[i]
+                          && (now_ms + 16 * (int64_t) i) % 1050 == 0;
+        }
+    }
+    return now_ms;
+}
+
+/* An adapter may not tell the PSNs of the I/O queues. */
+static void
+test_cm_probing_gateway_is_awaited_once(void)
+{
+    for (uint32_t psn = 0; psn < 2; psn++) {
+        int64_t now_ms = 0;
+
+        start_gateway(N_QUEUES, CM_MSG_FENCES);
+        for (int i = 1; i < N_QUEUES; i++) {
+            rq_psns[i] = psn;
+        }
+        for (int i = 1; i <= N_QUEUES; i++) {
+            now_ms = stop_among_probes(i % N_QUEUES, now_ms, i + 1, 0);
+        }
+        CU_ASSERT(now_ms >= CM_FENCE_MS + 400 && now_ms <= 5500);
+    }
+}
+
+/* A QP that the device has failed still waits the whole time. */
+static void
+test_cm_stop_fails_only_stalled_siblings(void)
+{
+    enum { ADMIN, STOPPED, STALLED, BUSY, IDLE, OTHER_ID, OTHER_GATEWAY };
+
+    start();
+    connect_queue(OTHER_GATEWAY, peer6, CM_MSG_FENCES);
+    rq_psns[OTHER_GATEWAY] = 1;
+    for (int i = ADMIN; i <= OTHER_ID; i++) {
+        controller_id = i == OTHER_ID;
+        rq_psns[i] = 1;
+        connect_queue(i, peer, CM_MSG_FENCES);
+    }
+
+    bool gave_up = false;
+    int64_t failed_ms = 0;
+    cm_fence_stop(proxy, GUEST_QPN + STOPPED, 0);
+    for (int64_t ms = 0; cm_fence_run(proxy, GUEST_QPN + STOPPED, ms,
+                                      &gave_up); ms += 100) {
+        sq_indices[BUSY] += ms % 300 == 0;
+        for (int i = ADMIN; i <= OTHER_GATEWAY; i++) {
+            rq_psns[i] += i != STOPPED && i != IDLE && !has_failed[i];
+        }
+        failed_ms = has_failed[STALLED] ? failed_ms : ms + 100;
+    }
+    for (int i = ADMIN; i <= OTHER_GATEWAY; i++) {
+        CHECK_ROW(i, has_failed[i], i == STALLED);
+    }
+    CU_ASSERT(stop_at(STALLED, CM_FENCE_MS) == failed_ms + CM_FENCE_MS);
+}
+
 static void
 test_cm_io_queues_follow_their_admin_queue(void)
 {
@@ -1192,6 +1282,25 @@ test_cm_asks_for_a_gateway_again(void)
     out.hdr.flags = PORT_CM_NO_PORT;
     bounce(EHOSTUNREACH);
     CU_ASSERT(answers(DREQ, 0));
+}
+
+/* The gateway's DREQ was lost with a control connection. */
+static void
+test_cm_asks_after_an_outage(void)
+{
+    start_gateway(1, CM_MSG_FENCES);
+
+    struct port_msg_cm in = wrap(peer_msg(CM_MSG_KEEP));
+    in.hdr.flags = PORT_CM_RESUME;
+    in.size = 0;
+    in.peer[15]++;
+    cm_proxy_from_peer(proxy, &in);
+    CU_ASSERT(quiet());
+    in.peer[15]--;
+    cm_proxy_from_peer(proxy, &in);
+    CU_ASSERT(answers(0, CM_MSG_KEEP));
+    peer_says(CM_MSG_REJ);
+    CU_ASSERT(answers(DREQ, 0) && stop_at(0, 0) == 0);
 }
 
 /* A sum counts only for the established connections of its sender. */
@@ -1274,6 +1383,9 @@ main(void)
     CU_ADD_TEST(suite, test_cm_stop_waits_for_the_gateway);
     CU_ADD_TEST(suite, test_cm_stop_ends_the_connection);
     CU_ADD_TEST(suite, test_cm_silent_gateway_is_awaited_once);
+    CU_ADD_TEST(suite, test_cm_probing_gateway_is_awaited_once);
+    CU_ADD_TEST(suite, test_cm_stop_fails_only_stalled_siblings);
+    CU_ADD_TEST(suite, test_cm_asks_after_an_outage);
     CU_ADD_TEST(suite, test_cm_io_queues_follow_their_admin_queue);
     CU_ADD_TEST(suite, test_cm_asks_for_a_gateway_again);
     CU_ADD_TEST(suite, test_cm_unanswered_dreq);

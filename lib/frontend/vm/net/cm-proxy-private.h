@@ -44,12 +44,20 @@ struct cm_proxy {
     struct list pending;
 
     struct list fences;         /* Contains the open "struct cm_fence"s. */
+    int64_t looked_ms;          /* When a stop last looked at their QPs. */
 };
 
 static inline struct conn *
 conn_cast(const struct cm_conn *cm)
 {
     return cm ? LIST_ELEMENT(cm, struct conn, cm) : NULL;
+}
+
+/* The private data of NVMe's request have the queue's number at offset 2. */
+static inline bool
+is_admin_queue(const struct cm_conn *cm)
+{
+    return !cm->sent.private_data[2] && !cm->sent.private_data[3];
 }
 
 #endif /* lib/frontend/vm/net/cm-proxy-private.h */

@@ -635,7 +635,7 @@ handle_peer_event(struct cm_conn *cm, const struct cm_event *event)
     struct conn *conn = conn_cast(cm);
 
     if (event->kind == CM_EVENT_REPLY && conn->is_redirected) {
-        list_push_back(&proxy_cast(cm->table)->fences, &conn->fence.node);
+        cm_fence_open(proxy_cast(cm->table), conn);
     } else if (closes_fence(cm, event)) {
         list_remove(&conn->fence.node);
     }
@@ -672,13 +672,6 @@ handle_peer_event(struct cm_conn *cm, const struct cm_event *event)
         end_guest(conn, event->was, CM_REJ_CONSUMER, NULL);
         break;
     }
-}
-
-/* The private data of NVMe's request have the queue's number at offset 2. */
-static bool
-is_admin_queue(const struct cm_conn *cm)
-{
-    return !cm->sent.private_data[2] && !cm->sent.private_data[3];
 }
 
 /* Returns the newest admin queue to the target of the request 'io', or NULL.

@@ -61,6 +61,13 @@ struct cm_proxy_ops {
 
     /* As qp_get_rq_psn() for the guest's QP 'qpn', which may not exist. */
     bool (*get_rq_psn)(void *aux, uint32_t qpn, uint32_t *psnp);
+
+    /* Returns a number that changes when the guest posts to that QP's send
+     * queue. */
+    uint32_t (*get_sq_index)(void *aux, uint32_t qpn);
+
+    /* Moves that QP to the error state, and tells the guest. */
+    void (*fail_qp)(void *aux, uint32_t qpn);
 };
 
 /* The attributes of the change to RTR that the guest's CM cannot know. */

@@ -163,6 +163,28 @@ get_rq_psn(void *dev_, uint32_t qpn, uint32_t *psnp)
     return qp && qp->core && qp_get_rq_psn(qp->core, psnp);
 }
 
+static uint32_t
+get_sq_index(void *dev_, uint32_t qpn)
+{
+    const struct vm_device *dev = dev_;
+    const struct vm_qp *qp = id_table_lookup(&dev->qps_by_qpn, qpn);
+    const struct abi_indices *indices = qp ? vm_ring_indices(&qp->sq) : NULL;
+
+    return indices ? __atomic_load_n(&indices->tail, __ATOMIC_RELAXED) : 0;
+}
+
+static void
+fail_qp(void *dev_, uint32_t qpn)
+{
+    struct vm_device *dev = dev_;
+    const struct vm_qp *qp = id_table_lookup(&dev->qps_by_qpn, qpn);
+
+    if (qp && qp->core && vm_qp_state(qp) != QPS_ERR) {
+        qp_modify(qp->core, &(struct qp_attr) { .state = QPS_ERR }, QP_STATE);
+        interrupt_event(dev, EVENT_QP_FATAL, qp->up.handle);
+    }
+}
+
 /* The core's callbacks run in its progress thread, with its mutex held, and
  * leave the work to gsi_run(). */
 
@@ -248,8 +270,9 @@ gsi_listen(struct vm_device *dev)
 int
 gsi_init(struct vm_device *dev)
 {
-    static const struct cm_proxy_ops ops = { gsi_deliver, to_peer,
-                                             is_native_qp, get_rq_psn };
+    static const struct cm_proxy_ops ops = {
+        gsi_deliver, to_peer, is_native_qp, get_rq_psn, get_sq_index, fail_qp,
+    };
 
     pthread_mutex_init(&dev->gsi.lock, NULL);
     list_init(&dev->gsi.inbox);

@@ -499,6 +499,9 @@ modify_core(struct vm_qp *qp, const struct abi_qp_attr *guest, uint32_t mask)
 {
     const struct qp_attr attr = decode_attr(qp, guest, mask);
 
+    if (mask == QP_STATE && attr.state == QPS_RESET) {
+        vm_stop_before_qp_reset(qp);
+    }
     qp_modify_async(qp->core, &attr, mask, command_defer(&qp->up));
     return EINPROGRESS;
 }

@@ -85,3 +85,17 @@ vm_stop_before_reset(struct vm_device *dev)
         await_stop(dev, CM_FENCE_ALL);
     }
 }
+
+/* The guest is taking 'qp' to RESET, in which it has no PSN.  If an earlier
+ * stop has noted one, the QP stops in the error state first, so that the time
+ * since then counts.  The driver removes a QP's completions at a reset. */
+void
+vm_stop_before_qp_reset(struct vm_qp *qp)
+{
+    struct cm_proxy *proxy = qp->up.dev->gsi.proxy;
+
+    if (cm_fence_needs_psn(proxy, qp->core->qpn)) {
+        stop_if_fenced(qp, QPS_ERR);
+        cm_fence_stop(proxy, qp->core->qpn, clock_now_ms());
+    }
+}
