@@ -198,6 +198,7 @@ TESTSUITE_HELPERS = \
 	tests/system/lib/vm-hard-moves.py \
 	tests/system/lib/gateway_guest.py \
 	tests/system/lib/vm-gateway-alerts.py \
+	tests/system/lib/vm-gateway-ends.py \
 	tests/system/lib/vm-gateway-fabrics.py \
 	tests/system/lib/vm-gateway-writes.py \
 	tests/system/lib/vm-gateway.py \

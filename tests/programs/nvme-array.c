@@ -124,18 +124,25 @@ await_send(struct queue *q, int result)
     return !result && await_completion(q, q->id->send_cq, &wc);
 }
 
+/* All held writes together wake once a millisecond. */
 static void
 hold(const struct capsule *c, const uint8_t *at)
 {
+    static _Atomic unsigned int n_held;
     uint64_t last = get_version(at);
     int n_changes = 0;
 
     dprintf(events_fd, "held\n");
-    for (uint64_t ms = 0; ms < c->hold_ms && n_changes < 2; ms++) {
-        usleep(1000);
+    n_held++;
+    for (uint64_t ms = 0; ms < c->hold_ms && n_changes < 2;) {
+        unsigned int step_ms = n_held;
+
+        usleep(1000 * step_ms);
+        ms += step_ms;
         n_changes += last != get_version(at);
         last = get_version(at);
     }
+    n_held--;
 }
 
 /* For inline data, this only asks whether the peer's QP is still there. */

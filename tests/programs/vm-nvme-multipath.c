@@ -11,19 +11,20 @@
  *       [timeout=SECONDS]
  *               Connects a further path: an admin queue and the I/O queues, of
  *               'queue' entries each.
- *   hold path= [ms=20000]
- *               Asks nvme-array to hold the next write by that path, which is
- *               counted from 0.
- *   lose path= [how=drain|destroy]
+ *   hold path= [ms=20000] [n=1]
+ *               Asks nvme-array to hold the next 'n' writes by that path,
+ *               which is counted from 0.
+ *   lose path= [how=drain|reset|destroy]
  *               Resets the path's controller, and answers with the time that
- *               this took.  "destroy" does not stop the QPs first.
+ *               this took.  "reset" stops the QPs by the state RESET, and
+ *               "destroy" does not stop them first.
  *   retry on=0|1    Whether paths that have ended are connected again.
  *   start [op=mix|read|write] [n=] [size=4096] [depth=4]
  *               Starts 'n' I/Os, or with n=0 an endless run.  Only "mix"
  *               compares, and needs all extents to fit on the disk.
  *   status      Counts of that run: the paths that are live now, the fewest at
- *               any time, the paths that have ended, and the longest time
- *               without a completed I/O.
+ *               any time, the paths that have ended, CLOCK_MONOTONIC at the
+ *               last such end, and the longest time without a completed I/O.
  *   wait, stop  The same after its end; "stop" starts no more I/O.
  *   io ...      "start", then "wait".
  *   dump path=  Writes what the disk must hold after "mix" to a file. */
@@ -74,7 +75,8 @@ static struct path {
     size_t n_open;              /* Queues that rdma_cm has begun to connect. */
     size_t n_up;                /* Those that the array has accepted. */
     size_t turn;                /* Chooses the next I/O queue. */
-    uint64_t hold_ms;           /* For the next write. */
+    uint64_t n_holds;           /* The next so many writes... */
+    uint64_t hold_ms;           /* ...are held for this time. */
     struct slot connect;
     const char *failure;        /* Since the last attempt began, or NULL. */
     int64_t due_ms;             /* Of that attempt's end, or of the next. */
@@ -85,7 +87,7 @@ static struct job {
     size_t size, depth;
     uint64_t n_left, n_busy, n_done, n_bad;
     size_t n_fewest, n_losses;
-    int64_t done_ms, gap_ms;
+    int64_t done_ms, gap_ms, lost_ms;
 } job;
 
 static struct slot slots[MAX_DEPTH];
@@ -114,7 +116,10 @@ count_live(void)
 static void
 fail(struct path *p, const char *what)
 {
-    job.n_losses += is_live(p);
+    if (is_live(p)) {
+        job.n_losses++;
+        job.lost_ms = vm_kernel_now_ms();
+    }
     p->failure = p->failure ? p->failure : what;
 }
 
@@ -206,19 +211,19 @@ issue(struct slot *s)
     static size_t turn;
 
     for (size_t i = 0; i < n_paths && !s->reads; i++) {
-        turn = paths[i].hold_ms && is_live(&paths[i]) ? i : turn;
+        turn = paths[i].n_holds && is_live(&paths[i]) ? i : turn;
     }
     for (size_t i = 0; i < n_paths; i++) {
         struct path *p = &paths[turn++ % n_paths];
 
         if (is_live(p)) {
-            uint64_t hold_ms = s->reads ? 0 : p->hold_ms;
+            bool holds = !s->reads && p->n_holds;
 
-            p->hold_ms -= hold_ms;
+            p->n_holds -= holds;
             submit(&p->queues[1 + p->turn++ % (p->n_queues - 1)], s,
                    (struct nvme_command) {
                        .opcode = s->reads ? NVME_READ : NVME_WRITE, .nsid = 1,
-                       .reserved = { hold_ms },
+                       .reserved = { holds ? p->hold_ms : 0 },
                        .io = { offset_of(s) / BLOCK, job.size / BLOCK - 1 },
                    }, job.size);
             return;
@@ -480,21 +485,30 @@ path_option(void)
 static void
 do_hold(void)
 {
-    path_option()->hold_ms = number_option("ms", 20000);
+    struct path *p = path_option();
+
+    p->hold_ms = number_option("ms", 20000);
+    p->n_holds = number_option("n", 1);
     printf("error=none");
 }
 
 static void
 do_lose(void)
 {
-    bool drains = !strcmp(word_option("how", "drain"), "drain");
+    const struct drv_qp_attr reset = { .state = IBV_QPS_RESET };
+    const char *how = word_option("how", "drain");
+    bool drains = !strcmp(how, "drain"), resets = !strcmp(how, "reset");
     int64_t began_ms = vm_kernel_now_ms();
     struct path *p = path_option();
 
-    p->hold_ms = 0;
+    p->n_holds = 0;
     fail(p, "lost");
     for (size_t i = p->n_open; !drains && i-- > 0;) {
-        must(vm_link_abandon(&p->queues[i].link), "destroying a queue");
+        struct vm_link *link = &p->queues[i].link;
+
+        must(resets ? vm_driver_modify_qp(&link->qp, &reset, IBV_QP_STATE) : 0,
+             "resetting a queue");
+        must(vm_link_abandon(link), "destroying a queue");
     }
     close_path(p);
     printf("ms=%" PRId64 " error=none", vm_kernel_now_ms() - began_ms);
@@ -513,8 +527,9 @@ static void
 do_status(void)
 {
     printf("done=%" PRIu64 " bad=%" PRIu64 " live=%zu fewest=%zu losses=%zu "
-           "gap_ms=%" PRId64 " error=none", job.n_done, job.n_bad,
-           count_live(), job.n_fewest, job.n_losses, job.gap_ms);
+           "lost_ms=%" PRId64 " gap_ms=%" PRId64 " error=none", job.n_done,
+           job.n_bad, count_live(), job.n_fewest, job.n_losses, job.lost_ms,
+           job.gap_ms);
 }
 
 static void

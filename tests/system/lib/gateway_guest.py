@@ -14,6 +14,7 @@ from vm_nvme import fields
 
 migration = importlib.import_module('vm-migration')
 DISK = Path('array.disk')
+STOP_MS = 6000                  # For the stop of all queues of a path.
 
 
 class GatewayGuest(migration.Traveller):

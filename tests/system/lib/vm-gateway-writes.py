@@ -18,7 +18,8 @@ sys.path.append(str(Path(__file__).resolve().parents[3] / 'utilities'))
 import nvme_array  # noqa: E402
 from commands import ctl, resume, run_tests, stopped, wait_for  # noqa: E402
 from far import pid_of  # noqa: E402
-from gateway_guest import DISK, MultipathGuest, obstacles  # noqa: E402
+from gateway_guest import DISK, STOP_MS, MultipathGuest  # noqa: E402
+from gateway_guest import obstacles  # noqa: E402
 from vm_nvme import fields  # noqa: E402
 
 HOSTS = 'h1', 'h2'
@@ -145,7 +146,7 @@ def test_many_queues():
     with MultipathGuest(PATHS[0] + ' queues=64', PATHS[1]) as guest:
         guest.start_io()
         for is_silent in False, True:
-            for how in 'drain', 'destroy':
+            for how in 'drain', 'reset', 'destroy':
                 guest.expect(live=2)
                 pid = guest.gateway_pid()
                 with stopped(*[pid] * is_silent):
@@ -153,7 +154,7 @@ def test_many_queues():
                     if is_silent:
                         os.kill(pid, signal.SIGKILL)
                 print(f'{how}, silent {is_silent}: 65 queues took {ms} ms')
-                assert ms < DRIVER_MS
+                assert ms <= STOP_MS
                 assert ('has not confirmed' in guest.log()) == is_silent
         guest.end_io()
 
