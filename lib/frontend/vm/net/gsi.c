@@ -180,7 +180,7 @@ fail_qp(void *dev_, uint32_t qpn)
     const struct vm_qp *qp = id_table_lookup(&dev->qps_by_qpn, qpn);
 
     if (qp && qp->core && vm_qp_state(qp) != QPS_ERR) {
-        qp_modify(qp->core, &(struct qp_attr) { .state = QPS_ERR }, QP_STATE);
+        qp_stop(qp->core, QPS_ERR);
         interrupt_event(dev, EVENT_QP_FATAL, qp->up.handle);
     }
 }

@@ -50,38 +50,35 @@ await_stop(struct vm_device *dev, uint32_t qpn)
     vm_device_wake(dev);        /* For the main loop's other work. */
 }
 
-static bool
-stop_if_fenced(struct vm_qp *qp, enum qp_state state)
-{
-    bool is_fenced = qp->core
-                     && cm_fence_find(qp->up.dev->gsi.proxy, qp->core->qpn);
-
-    if (is_fenced) {
-        qp_modify(qp->core, &(struct qp_attr) { .state = state }, QP_STATE);
-    }
-    return is_fenced;
-}
-
 /* The guest is destroying 'qp'.  Returns when that may complete.  The error
  * state keeps the QP's PSN for the fence. */
 void
 vm_stop_before_destroy(struct vm_qp *qp)
 {
-    if (qp->up.dev->active && stop_if_fenced(qp, QPS_ERR)) {
-        await_stop(qp->up.dev, qp->core->qpn);
+    struct vm_device *dev = qp->up.dev;
+
+    if (dev->active && qp->core
+        && cm_fence_find(dev->gsi.proxy, qp->core->qpn)) {
+        qp_stop(qp->core, QPS_ERR);
+        await_stop(dev, qp->core->qpn);
     }
 }
 
-/* The same for all QPs, whose CQs may be a new kernel's memory by now.  The
- * connections of a frozen device may go on elsewhere. */
+/* The same for all QPs, whose CQs may be a new kernel's memory by now.  All
+ * stop before any is awaited, so that the waits for gateways and for streams
+ * run together.  The connections of a frozen device may go on elsewhere. */
 void
 vm_stop_before_reset(struct vm_device *dev)
 {
-    if (!vm_device_is_frozen(dev)
-        && cm_fence_find(dev->gsi.proxy, CM_FENCE_ALL)) {
-        VM_TABLE_FOR_EACH (struct vm_qp, qp, &dev->qps) {
-            stop_if_fenced(qp, QPS_RESET);
+    if (vm_device_is_frozen(dev)) {
+        return;
+    }
+    VM_TABLE_FOR_EACH (const struct vm_qp, qp, &dev->qps) {
+        if (qp->core && qp->type != ABI_QP_UD) {
+            qp_stop(qp->core, QPS_RESET);
         }
+    }
+    if (cm_fence_find(dev->gsi.proxy, CM_FENCE_ALL)) {
         await_stop(dev, CM_FENCE_ALL);
     }
 }
@@ -95,7 +92,7 @@ vm_stop_before_qp_reset(struct vm_qp *qp)
     struct cm_proxy *proxy = qp->up.dev->gsi.proxy;
 
     if (cm_fence_needs_psn(proxy, qp->core->qpn)) {
-        stop_if_fenced(qp, QPS_ERR);
+        qp_stop(qp->core, QPS_ERR);
         cm_fence_stop(proxy, qp->core->qpn, clock_now_ms());
     }
 }
