@@ -341,7 +341,10 @@
       The port has what it needs to carry traffic on this host, and the host
       believes to hold it.
     </column>
-    <column name="reason">Why it is not <ref column="up"/>, or empty.</column>
+    <column name="reason">
+      Why it is not <ref column="up"/>.  Of a port that is up: why its VM is
+      refused all arrays.  Otherwise empty.
+    </column>
     <column name="generation">
       Counts up when <ref column="vlan"/> or <ref column="mac"/> change, for
       people to see that they did; agents do not look at it.

@@ -200,6 +200,7 @@ TESTSUITE_HELPERS = \
 	tests/system/lib/vm-gateway-alerts.py \
 	tests/system/lib/vm-gateway-ends.py \
 	tests/system/lib/vm-gateway-fabrics.py \
+	tests/system/lib/vm-gateway-stale.py \
 	tests/system/lib/vm-gateway-writes.py \
 	tests/system/lib/vm-gateway.py \
 	tests/system/lib/vm-large.py \
@@ -252,6 +253,7 @@ TESTSUITE_HELPERS = \
 	tests/system/multihost/renumber.py \
 	tests/system/multihost/roce-queue.py \
 	tests/system/multihost/roce.py \
+	tests/system/multihost/roce_moves.py \
 	tests/system/multihost/roce_networks.py \
 	tests/system/multihost/roce_wire.py \
 	tests/system/multihost/native.py \
@@ -319,6 +321,7 @@ GUESTS = \
 	tests/vms/proxmox.py \
 	tests/vms/ram.py \
 	tests/vms/rdma_core.py \
+	tests/vms/reverts.py \
 	tests/vms/inside/provider_tests.py \
 	tests/vms/inside/run_suite.py \
 	tests/attach/definitions.py \

@@ -151,6 +151,8 @@ utilities_pvrdma_ctl_SOURCES = \
 	utilities/ctl/base/pvctl-options.h \
 	utilities/ctl/base/warnings.c \
 	utilities/ctl/base/warnings.h \
+	utilities/ctl/commands/allow-stale.c \
+	utilities/ctl/commands/allow-stale.h \
 	utilities/ctl/commands/cdi.c \
 	utilities/ctl/commands/cdi.h \
 	utilities/ctl/commands/define-uplinks.c \

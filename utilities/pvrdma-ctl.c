@@ -19,6 +19,7 @@
 #include "ctl/base/deadline.h"
 #include "ctl/base/pvctl-options.h"
 #include "ctl/base/warnings.h"
+#include "ctl/commands/allow-stale.h"
 #include "ctl/commands/cdi.h"
 #include "ctl/commands/define.h"
 #include "ctl/commands/drain.h"
@@ -157,6 +158,7 @@ pre_standalone(struct ctl_context *ctx)
 static const struct ctl_command_syntax own_commands[] = {
     { "sync", 0, 0, "", pre_sync, cmd_sync, NULL, "", RW },
     /* These need no transaction; main() runs them. */
+    { "allow-stale", 1, 1, "PORT", pre_standalone, NULL, NULL, "", RO },
     { "cdi", 0, INT_MAX, "[PORT]...", pre_standalone, NULL, NULL, "--output=",
       RO },
     { "doctor", 0, 1, "[PORT]", pre_standalone, NULL, NULL, "", RO },
@@ -676,6 +678,8 @@ exit_if_alone(int argc, char *argv[], const struct shash *options)
         exit(cdi_main(argc, argv, shash_find_data(options, "--output")));
     } else if (!shash_is_empty(options)) {
         return;
+    } else if (!strcmp(argv[0], "allow-stale")) {
+        exit(allow_stale_main(argc, argv));
     } else if (!strcmp(argv[0], "doctor")) {
         exit(doctor_main(argc, argv, db, NULL));
     } else if (!strcmp(argv[0], "ping")) {

@@ -335,6 +335,8 @@ libpvrdma_agent_a_SOURCES = \
 	vswitchd-plugin/agent/port/down-list.h \
 	vswitchd-plugin/agent/port/gid-sharers.c \
 	vswitchd-plugin/agent/port/gid-sharers.h \
+	vswitchd-plugin/agent/port/last-state.c \
+	vswitchd-plugin/agent/port/last-state.h \
 	vswitchd-plugin/agent/port/lease.c \
 	vswitchd-plugin/agent/port/lease.h \
 	vswitchd-plugin/agent/port/mobility.c \
@@ -361,6 +363,8 @@ libpvrdma_agent_a_SOURCES = \
 	vswitchd-plugin/agent/port/separation.h \
 	vswitchd-plugin/agent/port/session.c \
 	vswitchd-plugin/agent/port/session.h \
+	vswitchd-plugin/agent/port/staleness.c \
+	vswitchd-plugin/agent/port/staleness.h \
 	vswitchd-plugin/agent/port/vm-session.c \
 	vswitchd-plugin/agent/port/vm-session.h \
 	vswitchd-plugin/agent/report/array-work.c \

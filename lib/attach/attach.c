@@ -299,7 +299,7 @@ attach_connect(struct attach *attach)
         .hdr.flags = get_hello_flags(attach),
         .magic = PORT_MSG_MAGIC,
         .version_min = PORT_MSG_VERSION_OLDEST,
-        .version_max = PORT_MSG_VERSION_IDS,
+        .version_max = PORT_MSG_VERSION_STALE,
     };
     prctl(PR_GET_NAME, hello.comm);
     attach->fd = fd;
@@ -384,6 +384,17 @@ attach_report_vm(struct attach *attach, uint32_t device_version,
              problem ? problem : "");
     attach->vm_state_due = attach->is_vm && attach_is_greeted(attach);
     send_vm_state(attach);
+}
+
+/* Sends 'is_stale' to an agent that knows VM_STALE. */
+void
+attach_report_stale(struct attach *attach)
+{
+    struct port_msg_vm_stale msg = { .is_stale = attach->is_stale };
+
+    if (attach_is_greeted(attach) && attach->stale_agreed) {
+        attach_notify(attach, &msg.hdr, PORT_MSG_VM_STALE, sizeof msg);
+    }
 }
 
 /* Asks for a lease; of QP numbers, if 'first' is not 0, for those from
@@ -511,6 +522,10 @@ handle_reply(struct attach *attach, const struct port_msg_hdr *hdr,
 
         const struct port_msg_hello_reply *hello = (const void *) hdr;
         attach->ids_agreed = hello->version >= PORT_MSG_VERSION_IDS;
+        attach->stale_agreed = hello->version >= PORT_MSG_VERSION_STALE;
+        if (attach->is_stale) {
+            attach_report_stale(attach);
+        }
         attach->vm_detail[0] = '\0';
         attach->vm_state_due = attach->is_vm;
         send_vm_state(attach);
@@ -645,6 +660,13 @@ handle_packet(struct attach *attach, const struct port_msg_hdr *hdr,
     case PORT_MSG_VM_LEAVE:
         if (attach->is_vm) {
             attach->ops->vm_leave(attach->aux, (const void *) hdr);
+        }
+        break;
+    case PORT_MSG_VM_STALE:
+        if (attach->is_vm) {
+            attach->is_stale
+                = ((const struct port_msg_vm_stale *) hdr)->is_stale != 0;
+            attach->ops->vm_stale(attach->aux);
         }
         break;
     case PORT_MSG_VM_PORT:

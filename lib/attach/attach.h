@@ -93,6 +93,7 @@ struct attach_ops {
     void (*vm_dhcp)(void *aux, const struct port_msg_vm_dhcp *);
     void (*vm_routes)(void *aux, const struct port_msg_vm_routes *);
     void (*vm_leave)(void *aux, const struct port_msg_vm_leave *);
+    void (*vm_stale)(void *aux);        /* The agent has set 'is_stale'. */
 
     /* Called only with 'can_roce'. */
     void (*roce_link)(void *aux, const struct port_msg_roce_link *);
@@ -138,6 +139,9 @@ struct attach {
     bool is_vm;                 /* Said in HELLO.  The owner sets it before
                                  * attach_connect(). */
     bool ids_agreed;            /* It speaks PORT_MSG_VERSION_IDS. */
+    bool stale_agreed;          /* It speaks PORT_MSG_VERSION_STALE. */
+    bool is_stale;              /* As in VM_STALE.  The owner may set it before
+                                 * attach_connect(). */
     uint64_t port_id;           /* Of VM_PORT; 0: any port will do.  The owner
                                  * may set it before attach_connect(). */
     bool has_left;              /* For good: another port has the name, or
@@ -163,6 +167,7 @@ void attach_uninit(struct attach *);
 int attach_open_pidfd(int *fdp);
 int attach_connect(struct attach *);
 void attach_leave(struct attach *);
+void attach_report_stale(struct attach *);
 void attach_run(struct attach *);
 bool attach_is_backlogged(const struct attach *);
 bool attach_wants_write(const struct attach *);

@@ -190,6 +190,7 @@ handover_open(const char *port_dir, const struct handover_wish *wish,
                             device);
         device->attach.port_id = wish->port_id;
         device->attach.has_left = wish->has_left;
+        device->attach.is_stale = wish->is_stale;
         device->attach.is_vm = ops && ops->vm;
         device->attach.makes_sockets = !device->attach.is_vm;
         device->attach.can_roce = ops && ops->roce_link;

@@ -60,8 +60,12 @@ struct handover_port
 handover_get_port(struct device *device)
 {
     pthread_mutex_lock(&device->mutex);
-    const struct handover_port port = { device->attach.port_id,
-                                        device->attach.has_left };
+    const struct handover_port port = {
+        .id = device->attach.port_id,
+        .has_left = device->attach.has_left,
+        .is_stale = device->attach.is_stale,
+        .knows_stale = device->attach.stale_agreed,
+    };
     pthread_mutex_unlock(&device->mutex);
     return port;
 }
@@ -94,6 +98,19 @@ handover_set_presence(struct device *device, enum port_vm_presence presence)
 {
     pthread_mutex_lock(&device->mutex);
     device->attach.vm_state.presence = presence;
+    pthread_mutex_unlock(&device->mutex);
+}
+
+/* Tells the agent, and each later one, whether the guest is stale. */
+void
+handover_set_stale(struct device *device, bool is_stale)
+{
+    pthread_mutex_lock(&device->mutex);
+    if (device->attach.is_stale != is_stale) {
+        device->attach.is_stale = is_stale;
+        attach_report_stale(&device->attach);
+        session_sent(device);
+    }
     pthread_mutex_unlock(&device->mutex);
 }
 

@@ -32,11 +32,14 @@ struct handover_wish {
     uint64_t port_id;           /* Of VM_PORT; 0: any. */
     bool goes_on;               /* The same if no port has the name. */
     bool has_left;              /* The same in any case. */
+    bool is_stale;              /* The guest is, as in VM_STALE. */
 };
 
 struct handover_port {
     uint64_t id;                /* Of VM_PORT; 0: not known. */
     bool has_left;              /* The device will never have it again. */
+    bool is_stale;              /* The guest is, as in VM_STALE. */
+    bool knows_stale;           /* The agent keeps such a guest from arrays. */
 };
 
 int handover_open(const char *port_dir, const struct handover_wish *,
@@ -46,6 +49,7 @@ void handover_get_offer(struct device *, struct device_attr *);
 void handover_leave_port(struct device *);
 int handover_claim_writes(struct device *, bool on);
 void handover_set_presence(struct device *, enum port_vm_presence);
+void handover_set_stale(struct device *, bool is_stale);
 int handover_ask(struct device *, enum port_vm_step, uint64_t image);
 void handover_get_detail(struct device *, char *text, size_t size);
 void handover_freeze(struct device *);

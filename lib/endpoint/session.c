@@ -165,6 +165,16 @@ show_port_state(struct device *device, bool was_up)
     }
 }
 
+static void
+tell_port_changed(void *device_)
+{
+    struct device *device = device_;
+
+    if (device->ops && device->ops->port_changed) {
+        device->ops->port_changed(device->aux);
+    }
+}
+
 /* The port was taken off the switch.  What was bound was revoked before. */
 static void
 handle_removed(void *device_)
@@ -176,9 +186,7 @@ handle_removed(void *device_)
     device->attr.up = false;
     show_port_state(device, was_up);
     cm_handle_removed(device);
-    if (device->ops && device->ops->port_changed) {
-        device->ops->port_changed(device->aux);
-    }
+    tell_port_changed(device);
 }
 
 /* Tells a new agent of the wish, or the binding, of every QP. */
@@ -229,9 +237,7 @@ handle_attrs(void *device_, const struct port_msg_attrs_reply *msg)
     }
     ud_update_gids(device);
     show_port_state(device, was_up);
-    if (device->ops && device->ops->port_changed) {
-        device->ops->port_changed(device->aux);
-    }
+    tell_port_changed(device);
 
     if (!device->down || device->n_resuming) {
         return;                 /* The agent that we know: only CHANGED. */
@@ -442,6 +448,7 @@ const struct attach_ops session_attach_ops = {
     .vm_dhcp = handle_vm_dhcp,
     .vm_routes = handle_vm_routes,
     .vm_leave = handover_handle_answer,
+    .vm_stale = tell_port_changed,
     .roce_link = roce_session_handle_link,
     .direct = direct_handle,
     .rate = pacer_handle_rate,

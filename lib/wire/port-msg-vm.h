@@ -15,6 +15,7 @@
  *        | <---------- VM_PORT, VM_SETTINGS, VM_DHCP |
  *        | NEIGHBOUR (an address) -----------------> |
  *        | <--- NEIGHBOUR (its MAC), if it was found |
+ *        | <--------------- VM_STALE --------------> |
  *        | VM_LEAVE -------------------------------> |
  *        | <----- BOUND, REVOKE, VM_DETAIL, VM_LEAVE |
  *
@@ -121,6 +122,18 @@ struct port_msg_vm_routes {
                                                  * unused ones are 0. */
 };
 
+/* VM_STALE, from PORT_MSG_VERSION_STALE on.  A stale guest has resumed a state
+ * that had run before, and reaches no native endpoint.
+ *
+ * The device keeps that mark.  It reports each change that it makes itself,
+ * and repeats the mark before the first ATTRS of each session.  The agent
+ * sends the message to set or lift the mark, and gets no answer. */
+struct port_msg_vm_stale {
+    struct port_msg_hdr hdr;
+    uint32_t is_stale;          /* A truth value. */
+    uint32_t reserved;
+};
+
 /* The questions of VM_LEAVE. */
 enum port_vm_step {
     /* The device is to go on in another session.  The agent ends the session's
@@ -156,8 +169,9 @@ enum port_vm_answer {
     PORT_VM_NO_DATABASE = ENETDOWN,     /* The cluster's is not reached. */
     PORT_VM_STORING = EAGAIN,           /* It has yet to store 'image'. */
 
-    /* Of ARRIVE.  The first is no refusal. */
-    PORT_VM_STALE = ESTALE,             /* It has run since it was saved. */
+    /* Of ARRIVE.  The first two are no refusals. */
+    PORT_VM_STALE = ESTALE,             /* Its connections are out of date. */
+    PORT_VM_HAS_RUN = EALREADY,         /* The same, and the guest is stale. */
     PORT_VM_PORT_IN_USE = EADDRINUSE,   /* On another host. */
     PORT_VM_PORT_DOWN = EPERM,          /* It would not follow the VM here. */
     PORT_VM_NO_ROCE = ENETUNREACH,      /* The VM would lose that path. */
@@ -191,6 +205,7 @@ static_assert(sizeof(struct port_msg_vm_routes) == 128, "wire format");
 static_assert(sizeof(struct port_msg_vm_leave) == 32, "wire format");
 static_assert(sizeof(struct port_msg_vm_port) == 32, "wire format");
 static_assert(sizeof(struct port_msg_vm_settings) == 24, "wire format");
+static_assert(sizeof(struct port_msg_vm_stale) == 24, "wire format");
 static_assert(sizeof(struct port_msg_vm_state) == 280, "wire format");
 static_assert(sizeof(struct port_msg_neighbour) == 40, "wire format");
 

@@ -52,6 +52,8 @@
 #define PORT_MSG_VERSION_OLDEST 3       /* An earlier one is refused. */
 #define PORT_MSG_VERSION_IDS 4          /* Adds VM_PORT, VM_ROUTES and
                                          * PORT_VM_WAITS. */
+#define PORT_MSG_VERSION_STALE 5        /* Adds VM_STALE and
+                                         * PORT_VM_HAS_RUN. */
 
 #define PORT_MSG_MAX_FDS 4
 #define PORT_MSG_MAX_GIDS 32
@@ -110,6 +112,9 @@ enum port_msg_type {
     PORT_MSG_VM_STATE = 29,     /* Its device version and latest problem. */
     PORT_MSG_NEIGHBOUR = 30,    /* The MAC of another port. */
     PORT_MSG_VM_LEAVE = 49,     /* It goes on in another session. */
+
+    /* A notice of either. */
+    PORT_MSG_VM_STALE = 63,     /* The guest's state has run before. */
 
     /* Notices of the agent. */
     PORT_MSG_VM_SETTINGS = 31,  /* Options of the port for a VM's device. */

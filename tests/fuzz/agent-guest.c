@@ -110,7 +110,8 @@ fuzz_guest_open(const char *port, uint16_t hello_flags)
 {
     const struct port_msg_hello hello = {
         { sizeof hello, PORT_MSG_HELLO, hello_flags, 1, 0 },
-        PORT_MSG_MAGIC, PORT_MSG_VERSION_OLDEST, PORT_MSG_VERSION_IDS, "fuzz",
+        PORT_MSG_MAGIC, PORT_MSG_VERSION_OLDEST, PORT_MSG_VERSION_STALE,
+        "fuzz",
     };
     int sock = fuzz_guest_connect(port), pidfd = make_fd(PIDFD);
 

@@ -237,7 +237,7 @@ static const struct attach_ops ops = {
     .vm_settings = handle_vm_settings, .vm_leave = handle_vm_leave,
     .roce_link = handle_roce_link, .rate = handle_rate,
     .vm_dhcp = handle_vm_dhcp, .vm_routes = handle_vm_routes,
-    .transport = handle_transport,
+    .transport = handle_transport, .vm_stale = handle_word,
     .host_lost = handle_host_lost,
 };
 

@@ -15,6 +15,7 @@
  * between commands.  All roles have:
  *
  *   reset       Resets the device, as a reboot does, and probes it again.
+ *   modprobe    The same, but as the driver's removal does.
  *
  * The roles' files and support/vm-monitor.h list the others. */
 
@@ -132,9 +133,10 @@ start(struct vm_driver *driver)
 
 /* The memory of the old queues is not used again. */
 static void
-reset(void)
+reset(bool by_driver)
 {
-    must(vm_client_reset(&kernel.driver->client), "reset");
+    must(by_driver ? vm_driver_control(kernel.driver, DRV_CTL_RESET)
+                   : vm_client_reset(&kernel.driver->client), "reset");
     must(vm_driver_probe(kernel.driver), "probe");
     start(kernel.driver);
 }
@@ -158,8 +160,10 @@ execute(char *line)
     if (command->name) {
         command->run();
     } else {
-        must(strcmp(name, "reset") ? EINVAL : 0, name);
-        reset();
+        bool by_driver = !strcmp(name, "modprobe");
+
+        must(by_driver || !strcmp(name, "reset") ? 0 : EINVAL, name);
+        reset(by_driver);
     }
     must(n_options ? EINVAL : 0, options[0]);
 }

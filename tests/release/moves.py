@@ -101,3 +101,35 @@ def reloaded_and_moved():
         one.vm.reload()
         for host in 'h2', 'h1':
             one.move_to(host)
+
+
+def stale_stays():
+    """No program of the release gets a stale guest, whose mark it would drop.
+    """
+    def want_refused(words):
+        with qemu.second_qemu() as destination, qemu.paused():
+            assert not destination.load(qemu.source.save())
+        assert words in one.devices['h1'].log()
+
+    def wait_for_port():
+        wait_for('the port', lambda: '"state":"up"' in agent(
+            'h2', 'pvrdma/show', one.vm.port, '--format=json'))
+
+    old, new = versions()
+    with traveller(4) as one:
+        qemu = one.qemu
+        qemu.move()
+        wait_for_port()
+        image = qemu.snapshot()
+        wait_for_port()
+        qemu.restore(image)
+        wait_for_port()
+        want_refused('another version')
+        install(new, 'h1')
+        one.devices['h1'].reload()
+        want_refused('the agent is too old')
+        install(old, 'h2')
+        one.devices['h2'].reload('another version')
+        install(new, 'h2')
+        one.vm.run('reset')
+        qemu.move()

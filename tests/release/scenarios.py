@@ -402,7 +402,8 @@ ALL = [
         "a VM moves from its host to today's, and back": moves.there_and_back,
         'a VM with a state of version 2': moves.version_2_moves,
         'a VM that began under its device is reloaded, and moves':
-            moves.reloaded_and_moved}),
+            moves.reloaded_and_moved,
+        'a stale VM does not move to it': moves.stale_stays}),
     Scenario('greeting', sandbox(OLD, '--hosts 2 --ports p1'), {
         "its host opens a direct stream to today's": released_agent_dials}),
     Scenario('gateway', nvme_array.WITH_FABRIC + sandbox(

@@ -182,3 +182,35 @@ class Mover:
     def move(self):
         with self.moving():
             pass
+
+    def snapshot(self):
+        """Returns an image of the VM, which runs on."""
+        with self.paused():
+            image = self.source.save()
+        assert image
+        return image
+
+    @contextlib.contextmanager
+    def restoring(self, image=None, elsewhere=False, saves=False):
+        """The block runs between two QEMUs.  The second loads 'image', or else
+        what the first has saved.  With an 'image' the first is killed, unless
+        it 'saves' all the same.  The guest's RAM stays as it is."""
+        with self.paused():
+            if saves or not image:
+                saved = self.source.save()
+                assert saved
+                image = image or saved
+            self.tell('swap')
+            self.tell('unplug')
+            self.source.close()
+            yield
+            if elsewhere:
+                self.paths.reverse()
+            self.tell('plug ' + self.paths[0])
+            self.tell('swap')
+            self.source = Carrier(self.paths[0])
+            assert self.source.load(image)
+
+    def restore(self, image=None, elsewhere=False):
+        with self.restoring(image, elsewhere):
+            pass

@@ -54,6 +54,7 @@ LAYOUTS = {
     'held-stream': (54, 'channel generation lane _'),
     'direct-share': (57, SHARE),
     'direct-unshare': (58, SHARE),
+    'vm-stale': (63, 'is_stale _'),
     'roce-denied': (65, 'gid:16s'),
     'roce-tap': (66, ''),
 }

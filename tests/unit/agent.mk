@@ -22,6 +22,7 @@ tests_unit_test_agent_SOURCES = \
 	tests/unit/agent/test-hca-state.c \
 	tests/unit/agent/test-hca-watch.c \
 	tests/unit/agent/test-host-config.c \
+	tests/unit/agent/test-last-state.c \
 	tests/unit/agent/test-lease.c \
 	tests/unit/agent/test-path-combos.c \
 	tests/unit/agent/test-path.c \

@@ -143,6 +143,14 @@ groups:
     annotations:
       summary: An array has not answered an I/O for over 5 s.
       description: Check the array, and the fabric of that uplink.
+  - alert: PvrdmaVmStale
+    expr: pvrdma_port_stale == 1
+    labels: {severity: critical}
+    annotations:
+      summary: A VM has resumed a state that had run before, and has no array.
+      description: >-
+        Reboot the VM.  If its arrays were reverted too, run
+        "pvrdma-ctl allow-stale PORT" on its host instead.
   - alert: PvrdmaDeviceCrashed
     expr: >-
       increase(pvrdma_port_device_crashes_total[10m]) > 0 or

@@ -104,7 +104,7 @@ check_hello(const struct session *s, const struct port_msg_hello *msg,
     if (msg->magic != PORT_MSG_MAGIC) {
         return EPROTO;
     }
-    if (msg->version_min > PORT_MSG_VERSION_IDS
+    if (msg->version_min > PORT_MSG_VERSION_STALE
         || outdated_refuses_hello(s, msg)) {
         return EPROTONOSUPPORT;
     }
@@ -163,7 +163,7 @@ handle_hello(struct session *s, const struct port_msg_hdr *hdr, int fds[])
     memcpy(s->ticket_id, &uuid, sizeof s->ticket_id);
     struct port_msg_hello_reply reply = {
         .magic = PORT_MSG_MAGIC,
-        .version = MIN(msg->version_max, PORT_MSG_VERSION_IDS),
+        .version = MIN(msg->version_max, PORT_MSG_VERSION_STALE),
         .pins_slot = s->pins_slot,
         .session = s->id,
         .counters_rows = s->n_rows,
@@ -174,6 +174,7 @@ handle_hello(struct session *s, const struct port_msg_hdr *hdr, int fds[])
     if (hdr->flags & PORT_HELLO_VM) {
         vm_session_begin(s);
         s->vm->takes_port = msg->version_max >= PORT_MSG_VERSION_IDS;
+        s->vm->takes_stale = msg->version_max >= PORT_MSG_VERSION_STALE;
     }
     if (s->vm && hdr->flags & PORT_HELLO_ROCE) {
         s->roce = xzalloc(sizeof *s->roce);
@@ -638,6 +639,7 @@ static const struct handler {
     { PORT_MSG_ROCE_DENIED, roce_channel_handle_denied },
     { PORT_MSG_ROCE_TAP, roce_channel_handle_tap },
     { PORT_MSG_VM_STATE, vm_session_handle_state },
+    { PORT_MSG_VM_STALE, vm_session_handle_stale },
     { PORT_MSG_NEIGHBOUR, neighbour_handle },
     { PORT_MSG_VM_LEAVE, connect_handle_vm_leave },
 };

@@ -54,6 +54,7 @@ const struct appctl_usage appctl_usages[] = {
     { "pvrdma/qps", "[port] [--format=json]" },
     { "pvrdma/channels", "[port] [--format=json]" },
     { "pvrdma/ids", "[port] [--format=json]" },
+    { "pvrdma/allow-stale", "port" },
     { "pvrdma/find-qp", "number [--format=json]" },
     { "pvrdma/forget-policy", "" },
     { "pvrdma/health", "" },

@@ -51,6 +51,10 @@
 #define STATE_FILE_HOST "pvrdma-host.state"
 #define STATE_FILE_HOST_VERSION 1
 
+/* The last state of each port's VM: agent/port/staleness.h. */
+#define STATE_FILE_VMS "pvrdma-vms.state"
+#define STATE_FILE_VMS_VERSION 1
+
 /* The other hosts and their ports: agent/cluster/last-view.h. */
 #define STATE_FILE_VIEW "pvrdma-view.state"
 

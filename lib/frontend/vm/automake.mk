@@ -61,6 +61,8 @@ libpvrdma_vm_la_SOURCES = \
 	lib/frontend/vm/migration/refusal.h \
 	lib/frontend/vm/migration/report.c \
 	lib/frontend/vm/migration/report.h \
+	lib/frontend/vm/migration/stale-guest.c \
+	lib/frontend/vm/migration/stale-guest.h \
 	lib/frontend/vm/migration/throttle.c \
 	lib/frontend/vm/migration/throttle.h \
 	lib/frontend/vm/net/cm-fence.c \

@@ -12,6 +12,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "frontend/vm/migration/stale-guest.h"
 #include "frontend/vm/vm-private.h"
 #include "verbs/srq.h"
 
@@ -307,6 +308,7 @@ pci_reset(void *dev_)
 
     dev->life.has_written = false;
     vm_device_reset(dev);
+    stale_guest_set(dev, false);
     journal_note_device(dev);
 }
 

@@ -232,6 +232,7 @@ load(struct vm_device *dev, const int fds[VM_N_SLOTS], bool with_objects)
         .port_id = state_get_port_id(&records, STATE_CLIENT),
         .goes_on = dev->config.may_lack_port,
         .has_left = dev->config.lacks_port,
+        .is_stale = !error && dev->journal.head->migration.guest_is_stale,
     };
 
     error = error ? error : open_port(dev, &wish);

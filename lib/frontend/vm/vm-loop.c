@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "endpoint/handover.h"
+#include "frontend/vm/migration/stale-guest.h"
 #include "frontend/vm/net/cm-proxy.h"
 #include "frontend/vm/net/nic.h"
 #include "frontend/vm/vm-private.h"
@@ -275,6 +276,7 @@ run_woken(struct vm_device *dev)
     }
     if (atomic_exchange(&dev->port_changed, false)) {
         follow_port(dev);
+        stale_guest_follow_agent(dev);
     }
     if (atomic_exchange(&dev->gids_changed, false)) {
         vm_gid_map(dev);

@@ -179,6 +179,7 @@ def every_command():
     walked = {'status', 'doctor', 'host-join', 'host-leave',    # See join.py.
               'bundle',                                 # See monitoring.py.
               'ping', 'top',                # See vm-gateway-alerts.py.
+              'allow-stale',                # See vm-gateway-stale.py.
               'host-ok-to-stop',            # See vm-gateway-fabrics.py.
               'vm-attach', 'vm-detach'}                 # See tests/attach.
     write_file()

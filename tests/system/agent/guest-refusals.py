@@ -109,6 +109,7 @@ def test_hello():
     """Messages that the session's hello has not announced."""
     for name, flag in (('direct-unshare', pm.DIRECT),
                        ('vm-state', pm.VM), ('vm-leave', pm.VM),
+                       ('vm-stale', pm.VM),
                        ('neighbour', pm.VM), ('roce-denied', pm.ROCE)):
         assert not is_violation(name, {}), name
         assert is_violation(name, {}, ALL - flag), name
@@ -117,7 +118,7 @@ def test_hello():
         assert is_violation('roce-tap', dict(fds=PIPE), flags)
     for name in 'traffic', 'lease', 'cm-lookup':
         assert is_violation(name, {}, pm.READER) == (name != 'traffic')
-    for values in dict(magic=1), dict(low=5, high=5):
+    for values in dict(magic=1), dict(low=6, high=6):
         stranger = port_client.Endpoint('p1', hello=False)
         stranger.send(pm.message('hello', **values),
                       [os.pidfd_open(os.getpid())])

@@ -455,13 +455,7 @@ def test_in_place():
     """A port with one host, whose device is idle between two QEMUs."""
     with traffic() as (guest, target):
         ctl(f'--end-traffic --wait=hosts port-set dvs0 {guest.port} host=h1')
-        qemu = guest.qemu
-        with qemu.paused():
-            image = qemu.source.save()
-            for line in 'swap', 'unplug', 'plug ' + guest.socket, 'swap':
-                guest.run(line)
-            qemu.source = Carrier(guest.socket)
-            assert qemu.source.load(image)
+        guest.qemu.restore()
         check_paths(guest, target)
 
 

@@ -23,6 +23,7 @@ main(void)
         { "hca-state", NULL, NULL, NULL, NULL, hca_state_tests },
         { "hca-watch", NULL, NULL, NULL, NULL, hca_watch_tests },
         { "host-config", NULL, NULL, NULL, NULL, host_config_tests },
+        { "last state", NULL, NULL, NULL, NULL, last_state_tests },
         { "lease", NULL, NULL, NULL, NULL, lease_tests },
         { "stream-machine", NULL, NULL, NULL, NULL, stream_machine_tests },
         { "path", NULL, NULL, NULL, NULL, path_tests },

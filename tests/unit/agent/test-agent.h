@@ -19,6 +19,7 @@ extern CU_TestInfo handover_tests[];
 extern CU_TestInfo hca_state_tests[];
 extern CU_TestInfo hca_watch_tests[];
 extern CU_TestInfo host_config_tests[];
+extern CU_TestInfo last_state_tests[];
 extern CU_TestInfo lease_tests[];
 extern CU_TestInfo stream_machine_tests[];
 extern CU_TestInfo path_combo_tests[];

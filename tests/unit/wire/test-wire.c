@@ -83,6 +83,7 @@ static const struct rule {
     { PORT_MSG_VM_STATE, { 280, 0 }, { 0, 0 }, { false, false } },
     { PORT_MSG_NEIGHBOUR, { 40, 40 }, { 0, 0 }, { false, false } },
     { PORT_MSG_VM_LEAVE, { 32, 32 }, { 0, 0 }, { false, false } },
+    { PORT_MSG_VM_STALE, { 24, 24 }, { 0, 0 }, { false, false } },
     { PORT_MSG_VM_DETAIL, { 0, 528 }, { 0, 0 }, { false, false } },
     { PORT_MSG_VM_DHCP, { 0, 24 }, { 0, 0 }, { false, false } },
     { PORT_MSG_VM_ROUTES, { 0, 128 }, { 0, 0 }, { false, false } },

@@ -40,6 +40,7 @@ usage: %s [OPTIONS] COMMAND [ARG...] [-- COMMAND [ARG...]]...\n\
 At a glance:\n\
   status                      print the cluster's faults, and a summary\n\
   top [--interval=MS] [PORT]  print this host's traffic, and its arrays\n\
+  allow-stale PORT            let a reverted VM of this host reach arrays\n\
   ping [--array-port=N] PORT DESTINATION\n\
                               try an array or a peer without the guest\n\
   show                        print switches, ports and hosts\n\

@@ -153,6 +153,9 @@ report_port(struct doctor *doctor, enum doctor_status status,
 static void
 check_vm(struct doctor *doctor, const struct pvrec_port_binding *b)
 {
+    if (b->up && b->reason[0]) {
+        report_port(doctor, DOCTOR_FAIL, b, "doctor", xstrdup(b->reason));
+    }
     for (size_t i = 0; i < b->n_lost_arrays; i++) {
         report_port(doctor, DOCTOR_FAIL, b, "doctor", xasprintf(
             "the path to the array %s is lost%s", b->lost_arrays[i],

@@ -438,6 +438,9 @@ put_turn(const struct rows *rows, const struct pvrec_port_binding *row,
 {
     struct turn turn = port->mobility.turn;
 
+    if (!turn.image && !port->mobility.has_gone_on) {
+        turn.image = port->staleness.last.image;        /* After a reboot. */
+    }
     ownership_write(rows->idl, row, &turn, options);
     return port_stands_by(port) && !turn_is_over(&turn) ? NULL
                                                         : port->path.reason;
@@ -499,6 +502,7 @@ set_binding(const struct rows *rows, const struct pvrec_port_binding *row,
     pvrec_port_binding_set_vlan(row, port->vlan);
     pvrec_port_binding_set_mac(row, mac);
     pvrec_port_binding_set_up(row, !reason);
+    reason = reason ? reason : port->staleness.refusal;
     pvrec_port_binding_set_reason(row, reason ? reason : "");
     pvrec_port_binding_set_hw_version(row, port->options.hw_version);
     pvrec_port_binding_set_ids(row, port_ids_name(&port->options));

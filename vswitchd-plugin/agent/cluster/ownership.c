@@ -114,6 +114,7 @@ ownership_read(const struct pvrec_port_binding *const bindings[],
             o->holder = xstrdup(holder->host);
             o->holder_is_own = is_own;
             o->holder_is_dead = holder->dead;
+            o->holder_has_saved = smap_get(&bindings[i]->options, "saved");
             o->latest = turn;
         }
     }

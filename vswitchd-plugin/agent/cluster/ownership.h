@@ -49,6 +49,8 @@ struct ownership {
     char *holder;               /* The host with the highest turn, or NULL. */
     bool holder_is_own;
     bool holder_is_dead;
+    bool holder_has_saved;      /* It has a saved VM, perhaps without knowing
+                                 * the 'image'. */
     struct turn latest;         /* The holder's. */
     struct turn own;            /* This host's. */
     bool own_counts;            /* This host has a binding that could hold. */

@@ -49,6 +49,8 @@ static struct file files[] = {
               "connections" },
     { .name = STATE_FILE_HOST,
       .loss = "this host would lose its settings with its conf.db" },
+    { .name = STATE_FILE_VMS,
+      .loss = "after a reboot a restored VM may be taken for a reverted one" },
     { .name = STATE_FILE_VIEW, .is_cache = true,
       .loss = "a restarted agent may need the cluster database to know other "
               "hosts" },

@@ -304,6 +304,7 @@ leave(struct session *s, const struct port_msg_vm_leave *msg,
     }
     if (msg->step == PORT_VM_SAVE) {
         mobility_note_saved(s->port);
+        staleness_note_saved(s->port, msg->image);
     }
     return PORT_VM_AGREED;
 }
@@ -327,8 +328,9 @@ is_fit_for(const struct port *port, struct ds *detail)
 }
 
 static enum port_vm_answer
-arrive(struct port *port, uint64_t image, struct ds *detail)
+arrive(const struct session *s, uint64_t image, struct ds *detail)
 {
+    struct port *port = s->port;
     enum port_vm_answer answer = mobility_check_arrival(port, image, detail);
 
     if (!answer && !port->path.up
@@ -339,7 +341,8 @@ arrive(struct port *port, uint64_t image, struct ds *detail)
     if (!answer) {
         port->vm_due = time_msec() + WISH_TRAVEL_MS;
     }
-    return answer;
+    return !answer || answer == PORT_VM_STALE
+           ? staleness_judge_arrival(s, image, answer) : answer;
 }
 
 /* Logs the refusal 'msg' with its 'detail', once for each attempt. */
@@ -400,7 +403,7 @@ connect_handle_vm_leave(struct session *s, const struct port_msg_hdr *hdr,
                 ? leave(s, &msg, &detail)
                 : msg.step == PORT_VM_PREPARE ? prepare(s, &msg, &detail)
                 : msg.step == PORT_VM_ARRIVE
-                ? arrive(s->port, msg.image, &detail) : PORT_VM_OLD_AGENT;
+                ? arrive(s, msg.image, &detail) : PORT_VM_OLD_AGENT;
     if (detail.length) {
         log_refusal(s, &msg, ds_cstr(&detail));
     }

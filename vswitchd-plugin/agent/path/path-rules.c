@@ -8,6 +8,7 @@
 #include <errno.h>
 #include <stdarg.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "agent/path/array-sources.h"
@@ -714,6 +715,28 @@ path_may_use_gateway(const struct path_port *port,
            && peer_list_admits(port->allowed_peers, &peer);
 }
 
+/* Returns the cause and the remedy for the stale VM of 'port', malloc()ed. */
+char *
+path_explain_stale(const struct path_port *port)
+{
+    return xasprintf("the VM has resumed a state that had run before, as "
+                     "after a snapshot's revert, so it reaches no array; "
+                     "reboot it, or if its arrays were reverted too, run "
+                     "\"pvrdma-ctl allow-stale %s\" on its host",
+                     SHELL_WORD(port->name));
+}
+
+static bool
+refuse_stale(struct path_query *q, struct path_decision *d)
+{
+    char *why = path_explain_stale(q->src);
+
+    refuse(q, d, PORT_ANSWER_REFUSED, "this VM's state has run before", "%s",
+           why);
+    free(why);
+    return true;
+}
+
 /* A port in native mode falls back to roce unless the host has its address:
  * both would answer for that. */
 static bool
@@ -725,6 +748,8 @@ rule_native(struct path_query *q, struct path_decision *d)
     if (!q->native) {
         found(q, "%s is a port of the switch", q->dst->name);
         return false;
+    } else if (src->vm_is_stale) {
+        return refuse_stale(q, d);
     } else if (is_for_gateway(src, q->native)) {
         return decide_gateway(q, d);
     } else if (src->roce_uplink && !src->native_ids) {

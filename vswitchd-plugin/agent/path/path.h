@@ -106,6 +106,7 @@ struct path_port {
     unsigned int vm_version;    /* PVRDMA version that its VM uses; 0: there is
                                  * no VM, or it has not said. */
     bool vm_companion;          /* It has a VM, and options:companion. */
+    bool vm_is_stale;           /* Its VM's state has run before. */
     const char *vm_no_hca;      /* Why its VM can use no HCA, or NULL. */
     const char *roce_uplink;    /* Its bridge's, up or down; or NULL. */
     const char *no_roce;        /* Why it has no tap all the same, or NULL. */
@@ -239,6 +240,7 @@ void path_decide_unjudged(const struct path_view *,
 void path_decide_ports(const struct path_port *src,
                        const struct path_port *dst, enum port_qp_type,
                        struct path_decision *);
+char *path_explain_stale(const struct path_port *);
 bool path_check_native(const struct path_port *, struct path_decision *);
 bool path_admits_natives(const struct path_view *, const struct path_port *);
 bool path_may_use_gateway(const struct path_port *,

@@ -92,6 +92,7 @@ port_create(const char *name, uint32_t first_qpn)
     if (memory.image) {
         port->vm_due = time_msec() + MOBILITY_ARRIVAL_MS;
     }
+    staleness_init(port);
     port->companion = memory.companion;
     port->has_companion_mac = memory.companion;
     port->companion_mac = memory.companion_mac;
@@ -150,12 +151,14 @@ port_destroy(struct port *port, bool remove_socket)
     if (remove_socket && port->configured) {
         port_socket_remove(port->name);
         port_memory_save(port->name, &(struct port_memory) { 0 });
+        staleness_forget(port);
     }
     lease_space_uninit(&port->qps);
     backlog_uninit(&port->backlog);
     port_options_uninit(&port->options);
     policy_uninit(&port->policy);
     mobility_uninit(&port->mobility);
+    staleness_uninit(port);
     rate_limit_uninit(&port->limit);
     separation_uninit(&port->separation);
     sset_destroy(&port->lost_arrays);
@@ -577,14 +580,16 @@ port_update_state(struct port *port, const struct path_host *host)
 }
 
 /* Adds "warning" to 'object' if there are complaints about 'port' or its
- * separation, if its new connections are held, if its rate limit does not
- * hold, if an endpoint is too old, or if a setting was undone. */
+ * separation, if its new connections are held, if its VM is stale, if its rate
+ * limit does not hold, if an endpoint is too old, or if a setting was undone.
+ */
 void
 port_put_warning(const struct port *port, struct json *object)
 {
     char *complaints = complaints_of_port(port->bridge, port->name);
     const char *parts[] = {
-        port->path.hold, port->separation.warning, complaints,
+        port->path.hold, port->staleness.refusal, port->separation.warning,
+        complaints,
         time_msec() < port->outdated_until ? port->outdated : NULL,
     };
     struct ds ds = DS_EMPTY_INITIALIZER;

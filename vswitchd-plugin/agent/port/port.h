@@ -33,6 +33,7 @@
 #include "agent/port/rate-limit.h"
 #include "agent/port/roce-port.h"
 #include "agent/port/separation.h"
+#include "agent/port/staleness.h"
 #include "agent/util/events.h"
 #include "agent/util/ticket.h"
 #include "common/port-options.h"
@@ -116,6 +117,7 @@ struct port {
     char *loss;                 /* Which other host has the port, or a GID. */
     bool denied;                /* The cluster says that it may not be so. */
     struct mobility mobility;
+    struct staleness staleness;
     char *companion;            /* Its name, or NULL. */
     bool has_companion_mac;     /* As in struct port_config, or before. */
     struct eth_addr companion_mac;

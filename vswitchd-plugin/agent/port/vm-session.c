@@ -10,6 +10,7 @@
 
 #include "agent/cluster/cluster.h"
 #include "agent/cluster/remote-natives.h"
+#include "agent/port/registry.h"
 #include "agent/port/session.h"
 #include "agent/uplink/roce-uplinks.h"
 #include "agent/util/history.h"
@@ -97,6 +98,15 @@ tell_dhcp(struct session *s)
     session_send(s, &msg, sizeof msg, NULL, 0);
 }
 
+static void
+tell_stale(struct session *s)
+{
+    struct port_msg_vm_stale msg = { .is_stale = s->vm->is_stale };
+
+    port_msg_init(&msg.hdr, PORT_MSG_VM_STALE, sizeof msg, 0);
+    session_send(s, &msg, sizeof msg, NULL, 0);
+}
+
 /* Brings 'port->path', and the 'port_problem' and DHCP of its VM, up to date
  * after a change of the port, the VM or the uplinks. */
 void
@@ -106,6 +116,10 @@ vm_session_check_port(struct port *port)
     struct session *s;
 
     describe(port);
+    s = staleness_update(port);
+    if (s) {
+        tell_stale(s);
+    }
     if (!port->n_vms) {
         return;
     }
@@ -270,6 +284,7 @@ vm_session_handle_state(struct session *s, const struct port_msg_hdr *hdr,
     }
 
     bool was_running = s->vm->presence == PORT_VM_RUNS;
+    staleness_note_presence(s, msg->presence);
     s->vm->presence = msg->presence;
     if (msg->presence == PORT_VM_RUNS && !was_running) {
         mobility_note_running(s->port);
@@ -279,4 +294,46 @@ vm_session_handle_state(struct session *s, const struct port_msg_hdr *hdr,
     s->vm->lacks = hdr->flags & ~(PORT_VM_WAKING_MASK | PORT_VM_CRASHED);
     memcpy(s->vm->problem, problem, sizeof problem);
     vm_session_check_port(s->port);
+}
+
+/* Handles VM_STALE from 's'. */
+void
+vm_session_handle_stale(struct session *s, const struct port_msg_hdr *hdr,
+                        int fds[] OVS_UNUSED)
+{
+    bool is_stale = ((const struct port_msg_vm_stale *) hdr)->is_stale != 0;
+
+    if (!s->vm) {
+        session_violation(s, "vm-stale, though its hello named no VM");
+    } else if (is_stale != s->vm->is_stale) {
+        if (!is_stale) {
+            staleness_announce(s->port, "the VM was reset, and is no longer "
+                                        "stale");
+        }
+        s->vm->is_stale = is_stale;
+        vm_session_check_port(s->port);
+        registry_refresh_port_soon(s->port->name);
+    }
+}
+
+/* Lets the stale guest of 'port' reach its arrays.  Returns NULL or a
+ * malloc()ed error. */
+char *
+vm_session_allow_stale(const struct port *port)
+{
+    struct session *s;
+
+    LIST_FOR_EACH (s, node, &port->sessions) {
+        if (s->vm && s->vm->is_stale && !s->vm->leaves) {
+            staleness_announce(port, "an operator has allowed the stale VM "
+                                     "its arrays");
+            s->vm->is_stale = false;
+            tell_stale(s);
+            registry_refresh_port(port->name);
+            return NULL;
+        }
+    }
+    return xasprintf("port %s has no stale VM on this host, and no permission "
+                     "is kept for later; \"pvrdma-ctl status\" names such VMs "
+                     "and their hosts", port->name);
 }

@@ -30,6 +30,8 @@ struct session;
 struct vm_session {
     bool has_crashed;           /* Its predecessor has. */
     bool takes_port;            /* It knows VM_PORT and VM_ROUTES. */
+    bool takes_stale;           /* It knows VM_STALE. */
+    bool is_stale;              /* Its guest is; see staleness.h. */
     bool leaves;                /* Its VM_LEAVE was accepted. */
     long long int held_at;      /* time_msec() when that last held a QP. */
     uint32_t presence;          /* enum port_vm_presence, as reported. */
@@ -61,5 +63,8 @@ void vm_session_tell_settings(struct session *);
 void vm_session_check_port(struct port *);
 void vm_session_handle_state(struct session *, const struct port_msg_hdr *,
                              int fds[]);
+void vm_session_handle_stale(struct session *, const struct port_msg_hdr *,
+                             int fds[]);
+char *vm_session_allow_stale(const struct port *);
 
 #endif /* agent/port/vm-session.h */

@@ -11,6 +11,7 @@
 #include "agent/config/host-backup.h"
 #include "agent/config/ovs-view.h"
 #include "agent/port/registry.h"
+#include "agent/port/vm-session.h"
 #include "agent/report/health.h"
 #include "agent/report/metrics.h"
 #include "agent/report/qp-ids.h"
@@ -156,6 +157,22 @@ run_port_changes(struct unixctl_conn *conn, int argc, const char *argv[],
     reply_json(conn, report_port_changes(argc > 1 ? argv[1] : NULL));
 }
 
+static void
+run_allow_stale(struct unixctl_conn *conn, int argc OVS_UNUSED,
+                const char *argv[], void *aux OVS_UNUSED)
+{
+    const struct port *port = NULL;
+    char *error = registry_find(argv[1], &port);
+
+    error = error ? error : vm_session_allow_stale(port);
+    if (error) {
+        unixctl_command_reply_error(conn, error);
+    } else {
+        appctl_reply(conn, NULL);
+    }
+    free(error);
+}
+
 /* Registers the commands, which tell of what 'view_' saw. */
 void
 commands_init(const struct ovs_view *view_)
@@ -169,6 +186,7 @@ commands_init(const struct ovs_view *view_)
     }
     appctl_register("pvrdma/port-changes", "[TOKEN]", 0, 1, run_port_changes,
                     NULL);
+    appctl_register("pvrdma/allow-stale", NULL, 1, 1, run_allow_stale, NULL);
     health_init();
     metrics_init(view);
     qp_ids_init();

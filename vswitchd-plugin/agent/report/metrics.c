@@ -131,6 +131,8 @@
            "Queues that its gateways have refused or lost, and crashes.") \
     METRIC(CRASHES, "port_device_crashes_total",                            \
            "Crashes of the VM's device.")                                   \
+    METRIC(STALE, "port_stale",                                             \
+           "1 if the VM is refused its arrays for a state that ran before.") \
     METRIC(CPU_WAIT, "port_cpu_wait_seconds_total",                         \
            "Time in which a thread waited for a processor.")                \
     METRIC(NVME_UP, "nvme_path_up",                                         \
@@ -405,6 +407,7 @@ put_gateway(struct page *page, const struct port *port)
         put(page, M_GATEWAY_QUEUES, n_queues);
         put(page, M_GATEWAY_FAILURES, n_failures);
         put(page, M_CRASHES, port->n_crashes);
+        put(page, M_STALE, port->staleness.refusal != NULL);
     }
 }
 

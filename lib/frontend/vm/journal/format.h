@@ -39,7 +39,8 @@ enum state_version {
                                  * would round them up, and misread rings. */
     STATE_VERSION_REDIRECTS,    /* It has a struct state_redirected. */
     STATE_VERSION_RUNS,         /* A struct state_object 'has_runs'. */
-    STATE_VERSION_LAST = STATE_VERSION_RUNS
+    STATE_VERSION_STALE,        /* An image has STATE_STALE_KEY. */
+    STATE_VERSION_LAST = STATE_VERSION_STALE
 };
 
 struct state_header {
@@ -77,7 +78,7 @@ enum state_kind {
 
     /* An image, which is what travels with a VM, has STATE_SAVED and these. */
     STATE_IMAGE,                /* struct state_image; key 0.  See also
-                                 * STATE_PORT_KEY. */
+                                 * STATE_PORT_KEY and STATE_STALE_KEY. */
     STATE_PAGE,                 /* A page of RAM; key: its bus address. */
     STATE_N_KINDS
 };
@@ -193,6 +194,10 @@ struct state_redirected {
 /* STATE_CLIENT and STATE_IMAGE with this key have a uint64_t, the port's id of
  * VM_PORT.  Releases before 0.9.0 neither write nor read them. */
 #define STATE_PORT_KEY 1
+
+/* The image of a stale guest (migration/stale-guest.h) has a STATE_IMAGE with
+ * this key and 8 zeros. */
+#define STATE_STALE_KEY 2
 
 /* What QEMU asks or says only once, but for descriptors and memory. */
 struct state_client {

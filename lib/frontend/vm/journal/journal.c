@@ -44,7 +44,7 @@ journal_create(struct journal *j)
     int error = map_head(j);
     if (!error) {
         j->head->magic = JOURNAL_MAGIC;
-        j->head->version = JOURNAL_VERSION;
+        j->head->version = JOURNAL_VERSION_FIRST;
         j->head->extents[0].offset = sizeof *j->head;
     }
     return error;
@@ -75,7 +75,8 @@ journal_open(struct journal *j, const int fds[VM_N_SLOTS], void **logp,
         || start[0] != JOURNAL_MAGIC) {
         return EBADMSG;
     }
-    int error = start[1] != JOURNAL_VERSION ? EPROTONOSUPPORT
+    int error = start[1] < JOURNAL_VERSION_FIRST
+                || start[1] > JOURNAL_VERSION_LAST ? EPROTONOSUPPORT
                 : (uint64_t) st.st_size < sizeof *j->head ? EBADMSG
                 : map_head(j);
     if (error) {
@@ -290,6 +291,14 @@ journal_end_with(struct vm_device *dev, const struct state_record *saved)
         dev->journal.keeper = NULL;
     }
     return error;
+}
+
+void
+journal_note_stale(struct journal *j, bool guest_is_stale)
+{
+    j->head->migration.guest_is_stale = guest_is_stale;
+    j->head->version = guest_is_stale ? JOURNAL_VERSION_STALE
+                                      : JOURNAL_VERSION_FIRST;
 }
 
 /* Notes what has changed of the registers.  The caller is between two changes

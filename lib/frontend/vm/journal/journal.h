@@ -46,9 +46,15 @@ struct journal_marks {
     uint32_t send, recv;
 };
 
-#define JOURNAL_VERSION 1
+/* A journal has the lowest version that describes it, so that an older release
+ * can take the device over. */
+enum journal_version {
+    JOURNAL_VERSION_FIRST = 1,
+    JOURNAL_VERSION_STALE,      /* It has 'guest_is_stale' set. */
+    JOURNAL_VERSION_LAST = JOURNAL_VERSION_STALE
+};
 
-/* A change needs a new JOURNAL_VERSION. */
+/* A change needs a new version. */
 struct journal_head {
     uint32_t magic, version;
     volatile uint64_t current;  /* Its lowest bit selects of 'extents'. */
@@ -84,6 +90,7 @@ HEAD_AT(migration.phase, 72);
 HEAD_AT(migration.logging, 76);
 HEAD_AT(migration.has_run, 77);
 HEAD_AT(migration.stale, 78);
+HEAD_AT(migration.guest_is_stale, 79);
 HEAD(LIFE_PHASE_RUNNING == 0 && LIFE_PHASE_PAUSED == 1
      && LIFE_PHASE_SAVED == 2 && LIFE_PHASE_LOADING == 3
      && LIFE_PHASE_REFUSED == 4 && LIFE_PHASE_LOADED == 5);
@@ -136,6 +143,7 @@ int journal_end_with(struct vm_device *, const struct state_record *saved);
 void journal_discard(struct journal *);
 
 void journal_keep(struct journal *, unsigned int slot, int fd);
+void journal_note_stale(struct journal *, bool guest_is_stale);
 void journal_note_device(struct vm_device *);
 void journal_note_object(const struct vm_object *, bool exists);
 void journal_note_range(struct guest_memory *, const struct bus_range *,

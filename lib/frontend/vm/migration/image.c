@@ -70,11 +70,15 @@ state_put_image(struct record_writer *w, struct vm_device *dev,
         image->pci = *pci;
     }
     state_put_port_id(w, dev, STATE_IMAGE);
+    if (head->migration.guest_is_stale) {
+        record_add(w, STATE_IMAGE, STATE_STALE_KEY, sizeof(uint64_t));
+    }
     repeat_interrupts(dev, pending);
     state_save(&saved, dev);
     record_add_saved(w, &saved);
     dirty_put_pages(w, &dev->memory);
-    records_end_saved(w, STATE_VERSION_FIRST);
+    records_end_saved(w, head->migration.guest_is_stale ? STATE_VERSION_STALE
+                                                        : STATE_VERSION_FIRST);
 }
 
 /* Logs 'error' of a loader as the reason to refuse an image.  Returns

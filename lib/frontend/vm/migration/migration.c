@@ -11,6 +11,7 @@
 #include "endpoint/handover.h"
 #include "frontend/vm/migration/dirty.h"
 #include "frontend/vm/migration/image.h"
+#include "frontend/vm/migration/stale-guest.h"
 #include "verbs/qp.h"
 
 #define LONG_LISTS_SIZE (UINT64_C(16) << 20)
@@ -230,6 +231,7 @@ take_records(struct vm_device *dev, const struct records *records,
              struct state_pci *pci)
 {
     const struct state_image *image = state_check_image(dev, records);
+    bool was_stale = records_find(records, STATE_IMAGE, STATE_STALE_KEY);
     struct migration *m = migration_of(dev);
 
     if (!image) {
@@ -242,8 +244,11 @@ take_records(struct vm_device *dev, const struct records *records,
     if (answer == QUIESCE_PENDING) {
         return REFUSAL_PENDING;
     }
-    if (answer && answer != PORT_VM_STALE) {
+    if (answer && answer != PORT_VM_STALE && answer != PORT_VM_HAS_RUN) {
         return refusal_of_answer(answer);
+    }
+    if (was_stale && !handover_get_port(dev->core).knows_stale) {
+        return REFUSAL_OLD_AGENT;
     }
     vm_device_reset(dev);
     if (!dirty_load_pages(&dev->memory, records)) {
@@ -252,7 +257,8 @@ take_records(struct vm_device *dev, const struct records *records,
     *pci = image->pci;
     m->image = image->number;
     m->has_run = false;
-    m->stale = answer == PORT_VM_STALE;
+    m->stale = answer != PORT_VM_AGREED;
+    stale_guest_set(dev, was_stale || answer == PORT_VM_HAS_RUN);
     dev->journal.head->frozen_ns = state_image_frozen_ns(image);
     return refusal_of_writing(
         journal_end_with(dev, records_find(records, STATE_SAVED, 0)));

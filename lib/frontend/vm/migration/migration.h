@@ -43,7 +43,8 @@ struct migration {
     uint32_t phase;             /* These two are of a struct life_record. */
     uint8_t logging;
     uint8_t has_run;            /* A guest has used this client. */
-    uint8_t stale;              /* The VM has run since it was saved. */
+    uint8_t stale;              /* The image's connections are out of date. */
+    uint8_t guest_is_stale;     /* See stale-guest.h. */
 };
 
 enum refusal migration_prepare(struct vm_device *);
