@@ -58,6 +58,8 @@ libpvrdma_settings_la_SOURCES = \
 	vswitchd-plugin/common/peer-list.h \
 	vswitchd-plugin/common/pod-name.c \
 	vswitchd-plugin/common/pod-name.h \
+	vswitchd-plugin/common/port-arrival.c \
+	vswitchd-plugin/common/port-arrival.h \
 	vswitchd-plugin/common/port-options.c \
 	vswitchd-plugin/common/port-options.h \
 	vswitchd-plugin/common/port-terms.c \

@@ -146,8 +146,9 @@ enum port_vm_step {
      * goes down. */
     PORT_VM_SAVE,
 
-    /* Answers as PORT_VM_SAVE would.  It changes nothing, except that HCA
-     * channels to dead hosts are revoked. */
+    /* Answers as PORT_VM_SAVE would, and also refuses what a destination
+     * would.  It changes nothing, except that HCA channels to dead hosts are
+     * revoked. */
     PORT_VM_PREPARE,
 
     /* May the VM of 'image' run on this port? */

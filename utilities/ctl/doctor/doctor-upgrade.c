@@ -16,6 +16,7 @@
 #include "common/gateway-keys.h"
 #include "common/host-features.h"
 #include "common/peer-list.h"
+#include "common/port-arrival.h"
 #include "common/port-terms.h"
 #include "common/setting.h"
 #include "ctl/db/pvctl.h"
@@ -69,11 +70,12 @@ check_addresses(struct doctor *doctor, const struct ovsdb_idl *idl)
 }
 
 static void
-check_terms(struct doctor *doctor, const struct pvrec_port *port)
+check_terms(struct doctor *doctor, const struct ovsdb_idl *idl,
+            const struct pvrec_port *port)
 {
     const struct pvrec_port_binding *holder = pvctl_port_holder(port);
     const struct pvrec_port_binding *b = NULL;
-    char *loss = NULL;
+    char *loss = NULL, *obstacle = NULL;
 
     if (!holder || !pvctl_port_follows_vm(port)) {
         return;
@@ -86,6 +88,8 @@ check_terms(struct doctor *doctor, const struct pvrec_port *port)
             && !smap_get(&b->options, PORT_TERMS_FAULTY)
             && pvctl_host_alive(b->host)) {
             loss = port_terms_find_loss(holder, b);
+            obstacle = obstacle ? obstacle
+                       : port_arrival_find_obstacle(idl, holder, b, false);
         }
     }
     pvrec_port_binding_index_destroy_row(target);
@@ -93,8 +97,13 @@ check_terms(struct doctor *doctor, const struct pvrec_port *port)
         doctor_report(doctor, DOCTOR_WARN, CHECK, "make the setting on each "
                       "host, or with \"pvrdma-ctl port-set\"" STEP,
                       "a VM can neither migrate nor be saved: %s", loss);
+    } else if (obstacle) {
+        doctor_report(doctor, DOCTOR_WARN, CHECK, "mend that host, or take it "
+                      "off the port's list" STEP, "a VM cannot migrate: %s",
+                      obstacle);
     }
     free(loss);
+    free(obstacle);
 }
 
 /* Earlier releases left the names of deleted ports and groups on lists. */
@@ -182,7 +191,7 @@ doctor_check_upgrade(struct doctor *doctor, const struct ovsdb_idl *idl)
     check_addresses(doctor, idl);
     PVREC_PORT_FOR_EACH_BYINDEX (port, pvctl_indexes.port) {
         if (is_asked_for(doctor, port->switch_, port->name)) {
-            check_terms(doctor, port);
+            check_terms(doctor, idl, port);
             check_peers(doctor, port);
         }
     }

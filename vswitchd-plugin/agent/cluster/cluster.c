@@ -156,6 +156,13 @@ cluster_has_port(const char *bridge, const char *port)
     return false;
 }
 
+/* Returns NULL until all that concerns this host has been seen once. */
+const struct replica *
+cluster_get_replica(void)
+{
+    return cluster_is_complete() ? &db : NULL;
+}
+
 /* Has all that concerns this host been seen once? */
 bool
 cluster_is_complete(void)

@@ -64,6 +64,7 @@ bool cluster_is_away(void);
 bool cluster_has_port(const char *bridge, const char *port);
 bool cluster_is_complete(void);
 bool cluster_is_awaited(void);
+const struct replica *cluster_get_replica(void);
 const char *cluster_get_problem(void);
 const char *cluster_get_remote(void);
 const char *cluster_get_instance(void);

@@ -25,6 +25,7 @@ ownership_destroy(void *o_)
     free(o->holder);
     free(o->loss_elsewhere);
     free(o->loss_here);
+    sset_destroy(&o->destinations);
     free(o);
 }
 
@@ -77,9 +78,13 @@ compare_terms(struct ownership *o, const struct pvrec_port_binding *own,
     if (is_holder) {
         o->loss_here = port_terms_find_loss(other, own);
     }
-    if (o->holder_is_own && !o->loss_elsewhere
-        && !smap_get(&other->options, PORT_TERMS_FAULTY)) {
-        o->loss_elsewhere = port_terms_find_loss(own, other);
+    if (smap_get(&other->options, PORT_TERMS_FAULTY)) {
+        o->is_faulty_elsewhere = true;
+    } else if (o->holder_is_own) {
+        sset_add(&o->destinations, other->host);
+        if (!o->loss_elsewhere) {
+            o->loss_elsewhere = port_terms_find_loss(own, other);
+        }
     }
 }
 
@@ -93,6 +98,7 @@ ownership_read(const struct pvrec_port_binding *const bindings[],
     const struct pvrec_port_binding *own = NULL;
     struct ownership *o = xzalloc(sizeof *o);
 
+    sset_init(&o->destinations);
     port_map_add(&all, bindings[0]->switch_, bindings[0]->port, o);
     for (size_t i = 0; i < n; i++) {
         claims[i].turn = claims_get_turn(&bindings[i]->options);

@@ -29,6 +29,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "sset.h"
+
 struct claim;
 struct ovsdb_idl;
 struct pvrec_port_binding;
@@ -59,6 +61,10 @@ struct ownership {
     /* What the VM would lose on a move (common/port-terms.h), or NULL. */
     char *loss_elsewhere;       /* From this host to some other. */
     char *loss_here;            /* From the holder to this host. */
+
+    /* If this host is the holder: the others that could take its VM. */
+    struct sset destinations;
+    bool is_faulty_elsewhere;   /* Some other could not, for that reason. */
 };
 
 static inline bool

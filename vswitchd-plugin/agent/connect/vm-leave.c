@@ -19,7 +19,9 @@
 
 #include "agent/channel/channel.h"
 #include "agent/channel/far-channel.h"
+#include "agent/cluster/cluster.h"
 #include "agent/cluster/dead-hosts.h"
+#include "agent/cluster/replica.h"
 #include "agent/connect/connect-private.h"
 #include "agent/connect/far-move.h"
 #include "agent/connect/far-wish.h"
@@ -38,9 +40,11 @@
 #include "base/text.h"
 #include "common/heartbeat.h"
 #include "common/host-names.h"
+#include "common/port-arrival.h"
 #include "hash.h"
 #include "openvswitch/dynamic-string.h"
 #include "openvswitch/vlog.h"
+#include "ovsdb/pvrdma-idl.h"
 #include "packets.h"
 #include "timeval.h"
 #include "util.h"
@@ -272,13 +276,61 @@ check(struct session *s, const struct port_msg_vm_leave *msg,
     return answer ? answer : check_session(s, detail);
 }
 
+static const struct pvrec_port_binding *
+find_binding(const struct replica *db, const struct port *port,
+             const char *host)
+{
+    const struct pvrec_port_binding *row = NULL, *found = NULL;
+
+    SELECTION_FOR_EACH (row, replica_find(db, REPLICA_BINDINGS, port->name)) {
+        if (!strcmp(row->switch_, port->bridge) && !strcmp(row->host, host)) {
+            found = row;
+        }
+    }
+    return found;
+}
+
+/* Would one of the other hosts of 'port' refuse its VM after the save?  If so,
+ * puts the cause into 'detail'.  Other terms are left to check(). */
+static bool
+foresees_refusal(const struct port *port, struct ds *detail)
+{
+    const struct ownership *o = ownership_lookup(port->bridge, port->name);
+    const struct replica *db = cluster_get_replica();
+    const struct pvrec_port_binding *own
+        = db && o->holder_is_own ? find_binding(db, port, o->holder) : NULL;
+    const struct pvrec_port_binding *other = NULL;
+    char *obstacle = NULL;
+
+    if (!own || o->loss_elsewhere) {
+        return false;
+    }
+    if (o->is_faulty_elsewhere && sset_is_empty(&o->destinations)
+        && port->path.up) {
+        obstacle = xasprintf("port %s is down on each of its other hosts, for "
+                             "a reason that pvrdma/show has there",
+                             port->name);
+    }
+    SELECTION_FOR_EACH (other, replica_find(db, REPLICA_BINDINGS, own->port)) {
+        if (!obstacle && !strcmp(other->switch_, own->switch_)
+            && sset_contains(&o->destinations, other->host)) {
+            obstacle = port_arrival_find_obstacle(db->idl, own, other,
+                                                  port->path.native_any);
+        }
+    }
+    ds_put_cstr(detail, obstacle ? obstacle : "");
+    free(obstacle);
+    return detail->length;
+}
+
 /* The device logs writes from now on, and cannot see those of an HCA.  A QP
  * leaves its HCA only with its peer, so one with a dead peer fails now. */
 static enum port_vm_answer
 prepare(struct session *s, const struct port_msg_vm_leave *msg,
         struct ds *detail)
 {
-    enum port_vm_answer answer = check(s, msg, detail);
+    enum port_vm_answer answer = foresees_refusal(s->port, detail)
+                                 ? PORT_VM_OTHER_TERMS : check(s, msg, detail);
 
     return answer || fail_dead_peers(s, true) ? answer : PORT_VM_ASK_AGAIN;
 }
