@@ -528,6 +528,12 @@
       and VMs may have yet to attach again, so <ref column="ports_in_use"/>
       keeps the ports of the last agent meanwhile.
     </column>
+    <column name="kept">
+      The native endpoints and restrictions that the host keeps from an earlier
+      database, for <code>pvrdma-ctl status</code>.  Each key describes one to
+      an operator, and its value has the arguments of <code>pvrdma-ctl</code>
+      that adopt it.  The agent lists the first 32.
+    </column>
   </table>
 
   <table name="Uplink" title="An HCA that a host gives to a switch">

@@ -121,6 +121,8 @@ TESTSUITE_HELPERS = \
 	tests/system/agent/played-qemu.py \
 	tests/system/agent/founding.py \
 	tests/system/agent/released-state.py \
+	tests/system/agent/removal.py \
+	tests/system/agent/restore.py \
 	tests/system/agent/rules.py \
 	tests/system/agent/sizes.py \
 	tests/system/agent/guest-refusals.py \
@@ -372,10 +374,12 @@ EXTRA_DIST += \
 	tests/packages/init \
 	tests/packages/libvirt_hosts.py \
 	tests/packages/one_host.py \
+	tests/packages/removal.py \
 	tests/packages/roots.py \
 	tests/packages/rpms.py \
 	tests/packages/run \
 	tests/packages/selinux-module \
+	tests/packages/under_vms.py \
 	tests/packages/upgrade.py \
 	tests/release/run \
 	tests/release/scenarios.py \

@@ -149,6 +149,8 @@ libpvrdma_agent_a_SOURCES = \
 	vswitchd-plugin/agent/cluster/host-claim.h \
 	vswitchd-plugin/agent/cluster/host-nqns.c \
 	vswitchd-plugin/agent/cluster/host-nqns.h \
+	vswitchd-plugin/agent/cluster/kept-policy.c \
+	vswitchd-plugin/agent/cluster/kept-policy.h \
 	vswitchd-plugin/agent/cluster/last-policy.c \
 	vswitchd-plugin/agent/cluster/last-policy.h \
 	vswitchd-plugin/agent/cluster/last-view.c \
@@ -163,8 +165,12 @@ libpvrdma_agent_a_SOURCES = \
 	vswitchd-plugin/agent/cluster/ovs-rows.h \
 	vswitchd-plugin/agent/cluster/ownership.c \
 	vswitchd-plugin/agent/cluster/ownership.h \
+	vswitchd-plugin/agent/cluster/policy-merge.c \
+	vswitchd-plugin/agent/cluster/policy-merge.h \
 	vswitchd-plugin/agent/cluster/policy-rules.c \
 	vswitchd-plugin/agent/cluster/policy-rules.h \
+	vswitchd-plugin/agent/cluster/policy-text.c \
+	vswitchd-plugin/agent/cluster/policy-text.h \
 	vswitchd-plugin/agent/cluster/realise.c \
 	vswitchd-plugin/agent/cluster/realise.h \
 	vswitchd-plugin/agent/cluster/grace-period.c \

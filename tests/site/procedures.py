@@ -18,6 +18,8 @@ from far import kill
 from prometheus import LONGEST_WAIT_MINUTES
 
 ALL = []
+NEWER = '192.0.2.60'            # An array that the backups lack.
+PEERS = '10.0.0.0/8'            # A list that they lack, and that ends nothing.
 
 
 def procedure(function):
@@ -107,10 +109,6 @@ def upgrade(site):
         ctl('sync')
         site.check_traffic()
         site.pass_minutes(LONGEST_WAIT_MINUTES)
-        found = attempt('pvrdma-ctl', 'doctor', host=host).stdout
-        for step in '/etc/nvme/hostnqn', 'add --end-traffic to scripts':
-            # h4 has not joined, so h3 has the cluster's last older agent.
-            assert (step in found) == (host in ('h1', 'h2')), found
     site.type('upgrading', 'convert', 'h2')
     site.type('upgrading', 'replace-gateways --end', 'h1')
     await_handover(site, 4)
@@ -145,7 +143,8 @@ def recover(site, number, *edits):
     vm.migrate(late)
     site.connect(Pod(f'heir{number}', early, gone.address), site.vms['vc'])
     site.connect(Pod(f'new{number}', late, f'10.8.{number}.2'), site.vms['vc'])
-    ctl(f'--wait=hosts port-add dvs0 later host={id_of("h3")}')
+    ctl(f'--wait=hosts port-add dvs0 later host={id_of("h3")} -- '
+        f'native-add san {NEWER} -- port-set dvs0 va peers={PEERS}')
     site.check_traffic()
 
     site.type('backup', 'pvrdma-cluster.lost')
@@ -162,6 +161,23 @@ def recover(site, number, *edits):
     enable(site, *SERVERS)
     site.check_traffic()
     assert holder_of('va') == id_of(late)
+
+
+def adopt(site):
+    """Types the commands that the status gives."""
+    def remedies():
+        said = site.type('backup', 'ctl status', edits=[('\n', ' || :')])
+        return re.findall('adopt it with "(.*?)"', said)
+
+    ctl('sync')
+    found = '\n'.join(wait_for('the status', remedies))
+    assert f'native-add san {NEWER}' in found and PEERS in found, found
+    sh('h1', found)
+    ctl('sync')
+    assert not remedies()
+    assert site.type('backup', 'forget-policy').count('dropped: 0') == 2
+    ctl(f'--wait=hosts --end-traffic native-del san {NEWER} -- '
+        'port-set dvs0 va peers=everybody')
 
 
 def await_agent(host):
@@ -181,6 +197,7 @@ def by_rows(site):
     recover(site, 1)
     assert ctl('export') == before
     assert 'later' in vsctl('list-ports dvs0', host='h3')
+    adopt(site)
     ctl(f'--wait=hosts port-add dvs0 later host={id_of("h3")}')
     ctl('--end-traffic --wait=hosts port-del dvs0 later')
     assert 'dvs0' in site.type('cluster', '--db=ssl', 'h2')
@@ -202,6 +219,7 @@ def by_file(site):
     assert ctl('export') == before
     ctl('sync')
     assert 'later' in vsctl('list-ports dvs0', host='h3')
+    adopt(site)
     ctl(f'--wait=hosts port-add dvs0 later host={id_of("h3")}')
 
 

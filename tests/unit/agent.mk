@@ -54,6 +54,12 @@ tests_unit_test_far_stream_CPPFLAGS = $(AGENT_CPPFLAGS) -I$(srcdir)/tests
 tests_unit_test_far_stream_SOURCES = tests/unit/agent/test-far-stream.c
 tests_unit_test_far_stream_LDADD = $(AGENT_UNIT_LIBS)
 
+check_PROGRAMS += tests/unit/test-policy-merge
+TESTS += tests/unit/test-policy-merge
+tests_unit_test_policy_merge_CPPFLAGS = $(AGENT_CPPFLAGS) -I$(srcdir)/tests
+tests_unit_test_policy_merge_SOURCES = tests/unit/agent/test-policy-merge.c
+tests_unit_test_policy_merge_LDADD = $(AGENT_UNIT_LIBS)
+
 # Plays the rest of three agents, their database and the clock.
 check_PROGRAMS += tests/unit/test-ownership
 TESTS += tests/unit/test-ownership

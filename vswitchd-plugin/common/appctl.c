@@ -56,7 +56,7 @@ const struct appctl_usage appctl_usages[] = {
     { "pvrdma/ids", "[port] [--format=json]" },
     { "pvrdma/allow-stale", "port" },
     { "pvrdma/find-qp", "number [--format=json]" },
-    { "pvrdma/forget-policy", "" },
+    { "pvrdma/forget-policy", "[--end-traffic]" },
     { "pvrdma/health", "" },
     { "pvrdma/history", "[--format=json]" },
     { "pvrdma/metrics", "" },

@@ -45,7 +45,7 @@ schema_is_refused(const struct ovsdb_idl *idl)
 static inline bool
 schema_is_present(const struct ovsdb_idl *idl)
 {
-    return ovsdb_idl_server_has_table(idl, &pvrec_table_gateway_path);
+    return ovsdb_idl_server_has_column(idl, &pvrec_host_private_col_kept);
 }
 
 #endif /* common/schema-age.h */

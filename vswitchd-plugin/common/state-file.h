@@ -45,7 +45,7 @@
 
 /* The cluster's last policy: agent/cluster/last-policy.h. */
 #define STATE_FILE_POLICY "pvrdma-policy.state"
-#define STATE_FILE_POLICY_VERSION 1
+#define STATE_FILE_POLICY_VERSION 2
 
 /* The host's own settings and ports: agent/config/host-backup.h. */
 #define STATE_FILE_HOST "pvrdma-host.state"

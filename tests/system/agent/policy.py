@@ -93,6 +93,13 @@ def policy_file():
     return Path(rundir("h1"), "pvrdma-policy.state")
 
 
+def make_version_1():
+    state = read_state(policy_file())
+    inherited = {key: state["rules"][key] for key in state.pop("kept")}
+    del state["known"], state["awaited"]
+    write_state(policy_file(), dict(state, version=1, inherited=inherited))
+
+
 def test_outlives():
     def in_force():
         verdict("peer not allowed")
@@ -120,9 +127,11 @@ def test_outlives():
     ctl("init", target)
     vsctl("set Open_vSwitch . external_ids:pvrdma-remote=" + remote)
     shown("lacks 3 of the old one's restrictions")
-    restart_agent()
-    ctl("wait-until", "Port", "h1p1")
-    in_force()
+    for meanwhile in lambda: None, make_version_1:
+        restart_agent(meanwhile)
+        ctl("wait-until", "Port", "h1p1")
+        ctl("sync")
+        in_force()
 
     # The new database's word replaces the old one's, setting by setting.
     ctl("--end-traffic", "set", "Port", "h1p1", "allowed_peers=h1p2")
@@ -185,13 +194,13 @@ def test_versions():
 
     def make_later():
         for file in files:
-            write_state(file, dict(read_state(file), version=2))
+            write_state(file, dict(read_state(file), version=3))
             later[file] = file.read_bytes()
 
     options = policy_file().with_name("pvrdma-options.state")
     files, later = (options, policy_file()), {}
     ctl("sync")
-    assert [read_state(file)["version"] for file in files] == [1, 1]
+    assert [read_state(file)["version"] for file in files] == [1, 2]
     stop_database()
     for release in "0.2.0", "0.3.0":
         sample = Path(__file__).with_name("released-state") / release
@@ -209,13 +218,13 @@ def test_versions():
     restart_agent(make_later)
     verdict("no policy")
     for file in files:
-        logged(file.name + ": the file has format version 2")
+        logged(file.name + ": the file has format version 3")
     start_database()
     verdict("memcpy")
     ctl("sync")
+    assert [read_state(file)["version"] for file in files] == [1, 2]
     for file in files:
-        assert read_state(file)["version"] == 1
-        assert Path(f"{file}.v2").read_bytes() == later[file]
+        assert Path(f"{file}.v3").read_bytes() == later[file]
     assert "kept" not in read_state(options)
 
 

@@ -299,6 +299,11 @@ def test_view(files):
         path.write_text(f'PVRDMA STATE '
                         f'{hashlib.sha1(body.encode()).hexdigest()}\n{body}')
 
+        # Today's policy would have the native endpoints.
+        name = 'pvrdma-policy.state'
+        (H1 / name).write_bytes(Path(__file__).with_name(
+            'released-state').joinpath('0.3.0', name).read_bytes())
+
     ctl('sync')
     wait_for('the view', path.exists)
     with database_away():

@@ -42,7 +42,7 @@ static const struct permission {
       { "hostname", "encap_ip", "encap_port", "instance", "version",
         "features" } },
     { "Host_Private", "host",
-      { "alive_at", "cfg", "ports_in_use", "resuming" } },
+      { "alive_at", "cfg", "ports_in_use", "resuming", "kept" } },
     { "Uplink", "host",
       { "name", "gid", "link_layer", "mtu", "state", "priority",
         "options" } },

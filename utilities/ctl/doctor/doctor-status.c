@@ -18,10 +18,13 @@
 #include "ctl/base/probe.h"
 #include "ctl/base/pvctl-options.h"
 #include "ctl/db/pvctl.h"
+#include "openvswitch/shash.h"
+#include "svec.h"
 #include "timeval.h"
 #include "util.h"
 
 #define MAX_FAULT_LINES 14      /* With the summary, that is a screen. */
+#define MAX_KEEPERS 4           /* That a line of text names. */
 #define CRASH_SHOWN_MS (60 * 60 * 1000LL)
 
 /* Of some things, how many are well. */
@@ -203,12 +206,79 @@ check_ports(struct doctor *doctor)
     report_tally(doctor, "paths", "live", paths);
 }
 
+/* The hosts that keep one setting from an earlier database. */
+struct keepers {
+    const struct smap_node *entry;      /* Of Host_Private:kept. */
+    struct svec hosts;                  /* Their names. */
+};
+
+static void
+report_keepers(struct doctor *doctor, struct keepers *k)
+{
+    size_t n = pvctl_wants_json() ? k->hosts.n : MIN(k->hosts.n, MAX_KEEPERS);
+    struct ds names = DS_EMPTY_INITIALIZER;
+    char *remedy = !k->entry->value[0] ? NULL : xasprintf(
+        "adopt it with \"pvrdma-ctl %s\", or drop all that a host keeps with "
+        "\"ovs-appctl -t ovs-pvrdmad pvrdma/forget-policy\" there",
+        k->entry->value);
+
+    svec_sort(&k->hosts);
+    for (size_t i = 0; i < n; i++) {
+        ds_put_format(&names, "%s%s", i ? ", " : "", k->hosts.names[i]);
+    }
+    if (n < k->hosts.n) {
+        ds_put_format(&names, " and %"PRIuSIZE" more", k->hosts.n - n);
+    }
+    doctor_report(doctor, DOCTOR_FAIL, "kept", remedy,
+                  "%s keep%s from an earlier database %s", ds_cstr(&names),
+                  k->hosts.n > 1 ? "" : "s", k->entry->key);
+    ds_destroy(&names);
+    free(remedy);
+}
+
+static void
+check_kept(struct doctor *doctor, const struct ovsdb_idl *idl)
+{
+    struct shash all = SHASH_INITIALIZER(&all);
+    const struct pvrec_host_private *row = NULL;
+    const struct smap_node *entry = NULL;
+
+    PVREC_HOST_PRIVATE_FOR_EACH (row, idl) {
+        if (!pvctl_host_alive(row->host)) {
+            continue;           /* Its row may be the backup's. */
+        }
+        SMAP_FOR_EACH (entry, &row->kept) {
+            char *key = xasprintf("%s\n%s", entry->key, entry->value);
+            struct keepers *k = shash_find_data(&all, key);
+
+            if (!k) {
+                k = xmalloc(sizeof *k);
+                *k = (struct keepers) { entry, SVEC_EMPTY_INITIALIZER };
+                shash_add(&all, key, k);
+            }
+            svec_add(&k->hosts, row->host);
+            free(key);
+        }
+    }
+
+    const struct shash_node **sorted = shash_sort(&all);
+    for (size_t i = 0; i < shash_count(&all); i++) {
+        struct keepers *k = sorted[i]->data;
+
+        report_keepers(doctor, k);
+        svec_destroy(&k->hosts);
+    }
+    free((void *) sorted);
+    shash_destroy_free_data(&all);
+}
+
 static void
 summarize(struct doctor *doctor, const struct ovsdb_idl *idl)
 {
     check_hosts(doctor, idl);
     check_uplinks(doctor, idl);
     check_ports(doctor);
+    check_kept(doctor, idl);
 }
 
 /* Adds the findings of 'all' that have 'status'.  Text takes only so many as

@@ -12,6 +12,7 @@
 #include "agent/cluster/cluster.h"
 #include "agent/cluster/definitions.h"
 #include "agent/cluster/host-nqns.h"
+#include "agent/cluster/kept-policy.h"
 #include "agent/cluster/realise.h"
 #include "agent/cluster/remote-ports.h"
 #include "agent/cluster/replica.h"
@@ -72,6 +73,7 @@ cluster_rows_add_columns(struct ovsdb_idl *idl)
      */
     ovsdb_idl_omit_alert(idl, &pvrec_host_private_col_ports_in_use);
     ovsdb_idl_omit_alert(idl, &pvrec_host_private_col_resuming);
+    ovsdb_idl_omit_alert(idl, &pvrec_host_private_col_kept);
 }
 
 /* The names of the switches that this host has ports or uplinks on. */
@@ -786,6 +788,23 @@ cluster_rows_sync_cfg(struct ovsdb_idl *idl, const char *host, int64_t cfg)
     PVREC_HOST_PRIVATE_FOR_EACH (row, idl) {
         if (!strcmp(row->host, host) && row->cfg != cfg) {
             pvrec_host_private_set_cfg(row, cfg);
+        }
+    }
+}
+
+/* Notes what 'host' keeps from an earlier database. */
+void
+cluster_rows_sync_kept(struct ovsdb_idl *idl, const char *host)
+{
+    const struct pvrec_host_private *row;
+
+    if (!ovsdb_idl_server_has_column(idl, &pvrec_host_private_col_kept)) {
+        return;
+    }
+    PVREC_HOST_PRIVATE_FOR_EACH (row, idl) {
+        if (!strcmp(row->host, host)
+            && !smap_equal(&row->kept, kept_policy_get_report())) {
+            pvrec_host_private_set_kept(row, kept_policy_get_report());
         }
     }
 }

@@ -34,6 +34,7 @@ void cluster_rows_sync_alive(struct ovsdb_idl *, struct ovsdb_idl_txn *,
 int64_t cluster_rows_get_cfg(const struct ovsdb_idl *);
 void cluster_rows_sync_cfg(struct ovsdb_idl *, const char *host,
                            int64_t cfg);
+void cluster_rows_sync_kept(struct ovsdb_idl *, const char *host);
 void cluster_rows_delete(struct ovsdb_idl *, const char *host);
 
 #endif /* agent/cluster/cluster-rows.h */

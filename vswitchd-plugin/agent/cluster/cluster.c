@@ -13,6 +13,7 @@
 #include "agent/cluster/dead-hosts.h"
 #include "agent/cluster/definitions.h"
 #include "agent/cluster/host-claim.h"
+#include "agent/cluster/kept-policy.h"
 #include "agent/cluster/last-policy.h"
 #include "agent/cluster/last-view.h"
 #include "agent/cluster/local-db.h"
@@ -75,10 +76,14 @@ static long long int alive_after;       /* Of the next sign of life. */
 static bool unproven;           /* See distrust_server(). */
 static bool undecided;          /* Others' changes were seen in part. */
 static bool unread;             /* The definitions may have changed. */
+static bool had_kept;           /* Kept rules may have held ports here. */
 static int64_t seen_cfg;        /* Global:cfg when rows were read last. */
 static int64_t acted_cfg;       /* The last one that was acted on. */
 static bool registered;         /* See cluster_is_starting(). */
 static char *problem;           /* What keeps our rows from being true. */
+
+/* The switches whose rows the conditions ask for. */
+static struct sset monitored = SSET_INITIALIZER(&monitored);
 
 /* What has changed since the definitions were read, since the last transaction
  * began, and before that one. */
@@ -226,6 +231,12 @@ add_interests(struct ovsdb_idl *rows, const char *host, struct sset *switches,
     cluster_rows_add_own_switches(switches);
     definitions_add_switches(rows, host, switches);
     unused_rows_add_switches(rows, host, switches);
+    kept_policy_add_switches(switches);
+    if (!sset_equals(switches, &monitored)) {
+        sset_destroy(&monitored);
+        sset_clone(&monitored, switches);
+        last_policy_follow_switches();
+    }
     dead_hosts_add_conditions(host_private);
     witness_add_conditions(host_private);
     reported_hosts_add_conditions(host_private);
@@ -262,7 +273,7 @@ connect_to(const struct host_config *hc)
     last_view_configure(own_name, instance, idl_remote);
     idl = ovsdb_idl_create_unconnected(&pvrec_idl_class, false);
     cluster_rows_add_columns(idl);
-    replica_init(&db, idl);
+    replica_init(&db, idl, &monitored);
     ovsdb_idl_set_leader_only(idl, false);
     update_conditions();
     ovsdb_idl_set_remote(idl, idl_remote, true);
@@ -392,6 +403,7 @@ fill_txn(const struct host_config *hc, bool alive)
         alive_after = get_next_sign();
     }
     cluster_rows_sync_cfg(idl, hc->name, acted_cfg);
+    cluster_rows_sync_kept(idl, hc->name);
     dirty = false;
 }
 
@@ -468,9 +480,10 @@ follow_definitions(void)
 {
     if (unread && may_write() && host_claim_is_ours()) {
         unread = false;
-        if (definitions_read(&db, own_name, &undefined)) {
+        if (definitions_read(&db, own_name, &undefined) || had_kept) {
             realise_follow(&undefined);
         }
+        had_kept = kept_policy_count();
         scope_uninit(&undefined);
     }
     dirty = realise_run(&unwritten) || dirty;
@@ -730,6 +743,7 @@ cluster_destroy(void)
     outage_reset();
     realise_destroy();
     remote_ports_clear();
+    sset_clear(&monitored);
     set_problem(NULL);
     free(instance);
     instance = NULL;

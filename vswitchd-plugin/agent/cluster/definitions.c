@@ -9,6 +9,8 @@
 #include <string.h>
 
 #include "agent/cluster/claims.h"
+#include "agent/cluster/kept-policy.h"
+#include "agent/cluster/logical-ports.h"
 #include "agent/cluster/replica.h"
 #include "base/text.h"
 #include "common/definition.h"
@@ -119,6 +121,22 @@ is_listed(const struct pvrec_port *row)
     return claims_lists_host(row->hosts, row->n_hosts, current.host);
 }
 
+/* The host's copies must not undo what it keeps from an earlier database. */
+static void
+follow_kept_policy(struct definition *d)
+{
+    const struct logical_port *lp = logical_port_lookup(d->bridge, d->name);
+    char *peers = kept_policy_get_peers(d->bridge, d->name);
+
+    if (lp && lp->vlan >= 0) {
+        d->vlan = lp->vlan;
+    }
+    if (peers) {
+        free(d->peers);
+        d->peers = peers;
+    }
+}
+
 static void
 add_port(const struct replica *db, const struct pvrec_port *row)
 {
@@ -149,6 +167,7 @@ add_port(const struct replica *db, const struct pvrec_port *row)
         ds_put_format(&peers, "%s%s", i ? "," : "", list[i]);
     }
     d->peers = n ? ds_steal_cstr(&peers) : NULL;
+    follow_kept_policy(d);
 
     if (row->port_group && !group) {
         d->failure = xasprintf("its port group %s does not exist (pvrdma-ctl "

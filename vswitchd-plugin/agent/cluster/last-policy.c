@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "agent/cluster/cluster.h"
+#include "agent/cluster/kept-policy.h"
 #include "agent/cluster/logical-ports.h"
 #include "agent/cluster/policy-rules.h"
 #include "agent/cluster/replica.h"
@@ -51,7 +52,7 @@ static bool has_remote;         /* Is external_ids:pvrdma-remote set? */
 static bool has_database;       /* That, or this host has its own. */
 
 static bool stale;              /* Is there reason to read the database? */
-static bool forget;             /* Are inherited rules to be dropped? */
+static bool forget;             /* Are the kept rules to be dropped? */
 static bool holding;            /* Was a port held since the last update? */
 static long long int warn_at = LLONG_MAX;       /* Of the hold. */
 
@@ -62,12 +63,39 @@ static struct scope unread = SCOPE_INITIALIZER(&unread, true);
 static struct sset opened = SSET_INITIALIZER(&opened);
 
 static const struct shash *
-get_rules(const char *member)
+get_rules(void)
 {
     static const struct shash none = SHASH_INITIALIZER(&none);
-    const struct json *rules = state_file_member(state, member, JSON_OBJECT);
+    const struct json *rules = state_file_member(state, "rules", JSON_OBJECT);
 
     return rules ? json_object(rules) : &none;
+}
+
+/* Returns the rules in force, or NULL if native endpoints are not among them,
+ * as without a policy or with one of version 1. */
+const struct json *
+last_policy_get_rules(void)
+{
+    return state_file_member(state, "kept", JSON_OBJECT)
+           ? state_file_member(state, "rules", JSON_OBJECT) : NULL;
+}
+
+/* Puts the rule 'key' of the state in force again, if there is one. */
+static void
+apply_again(const char *key)
+{
+    const struct json *value = shash_find_data(get_rules(), key);
+    struct policy_rule rule;
+
+    if (value) {
+        policy_rule_init(&rule, key);
+
+        /* A port's hosts count only beside the bindings of a database. */
+        if (rule.kind != POLICY_HOSTS) {
+            policy_rule_apply(&rule, value);
+        }
+        policy_rule_uninit(&rule);
+    }
 }
 
 static void
@@ -78,8 +106,42 @@ drop_state(void)
     sset_clear(&switches);
     sset_clear(&opened);
     logical_ports_clear();
+    kept_policy_clear();
     scope_uninit(&unread);
     unread.all = true;
+}
+
+/* Adds the rules of the other members of a state of version 1 to 'rules', and
+ * keeps the inherited ones.  Returns false if they are not valid. */
+static bool
+restore_version_1(struct json *rules)
+{
+    static const struct {
+        const char *name;
+        bool is_kept;
+    } members[] = {
+        { "hosts", false }, { "inherited", true }, { "inherited-hosts", true },
+    };
+
+    for (size_t i = 0; i < ARRAY_SIZE(members); i++) {
+        const struct json *more = state_file_member(state, members[i].name,
+                                                    JSON_OBJECT);
+        const struct shash_node *node;
+
+        if (!more) {
+            continue;
+        }
+        if (!policy_rules_are_valid(more)) {
+            return false;
+        }
+        SHASH_FOR_EACH (node, json_object(more)) {
+            json_object_put(rules, node->name, json_clone(node->data));
+        }
+        if (members[i].is_kept) {
+            kept_policy_add(more);
+        }
+    }
+    return state_file_member(state, "inherited", JSON_OBJECT);
 }
 
 /* Puts the policy in 'json', the object of a file, in force.  Returns false,
@@ -93,12 +155,17 @@ last_policy_restore(const struct json *json)
     drop_state();
     if (!names || !state_file_member(json, "database", JSON_STRING)
         || !policy_rules_are_valid(state_file_member(json, "rules",
-                                                     JSON_OBJECT))
-        || !policy_rules_are_valid(state_file_member(json, "inherited",
                                                      JSON_OBJECT))) {
         return false;
     }
     state = json_deep_clone(json);
+
+    struct json *rules = shash_find_data(json_object(state), "rules");
+    if (!(last_policy_get_rules() ? kept_policy_restore(state, rules)
+                                  : restore_version_1(rules))) {
+        drop_state();
+        return false;
+    }
     for (size_t i = 0; i < json_array_size(names); i++) {
         const struct json *name = json_array_at(names, i);
 
@@ -106,27 +173,51 @@ last_policy_restore(const struct json *json)
             sset_add(&switches, json_string(name));
         }
     }
-    SHASH_FOR_EACH (node, get_rules("rules")) {
-        policy_rule_apply(node->name, node->data);
+    SHASH_FOR_EACH (node, get_rules()) {
+        apply_again(node->name);
     }
     return true;
 }
 
-static void
-handle_forget(struct unixctl_conn *conn, int argc OVS_UNUSED,
-              const char *argv[] OVS_UNUSED, void *aux OVS_UNUSED)
+/* Returns why the command 'argv' cannot be obeyed, malloc()ed, or NULL. */
+static char *
+check_forget(int argc, const char *argv[])
 {
+    if (argc > 1 && strcmp(argv[1], "--end-traffic") != 0) {
+        return xasprintf("%s: unexpected %s, usage: %s %s", argv[0], argv[1],
+                         argv[0], appctl_get_usage(argv[0]));
+    }
     if (!cluster_is_connected() || !cluster_is_complete()) {
-        unixctl_command_reply_error(
-            conn, "the cluster database is not connected, so the last policy "
+        return xstrdup(
+            "the cluster database is not connected, so the last policy "
             "is the only one: start the database, or leave the cluster "
             "(ovs-vsctl remove Open_vSwitch . external_ids pvrdma-remote)");
+    }
+
+    char *use = argc > 1 ? NULL
+                         : kept_policy_find_live_array(cluster_get_replica());
+    char *error = !use ? NULL : xasprintf(
+        "%s, which would end: adopt the array as \"pvrdma-ctl status\" shows, "
+        "or repeat the command with --end-traffic", use);
+
+    free(use);
+    return error;
+}
+
+static void
+handle_forget(struct unixctl_conn *conn, int argc, const char *argv[],
+              void *aux OVS_UNUSED)
+{
+    char *error = check_forget(argc, argv);
+
+    if (error) {
+        unixctl_command_reply_error(conn, error);
+        free(error);
         return;
     }
 
     char *reply = xasprintf("restrictions of an earlier database dropped: "
-                            "%"PRIuSIZE, shash_count(get_rules("inherited"))
-                            + shash_count(get_rules("inherited-hosts")));
+                            "%"PRIuSIZE, kept_policy_count());
     VLOG_INFO("%s", reply);
     appctl_reply(conn, reply);
     free(reply);
@@ -152,7 +243,7 @@ last_policy_init(void)
     }
     free(problem);
     json_destroy(json);
-    appctl_register("pvrdma/forget-policy", NULL, 0, 0, handle_forget, NULL);
+    appctl_register("pvrdma/forget-policy", NULL, 0, 1, handle_forget, NULL);
 }
 
 /* Frees the memory; the file stays. */
@@ -165,8 +256,16 @@ last_policy_destroy(void)
 static void
 leave(void)
 {
-    size_t n = shash_count(get_rules("rules"));
+    const struct shash_node *node;
+    size_t n = 0;
 
+    SHASH_FOR_EACH (node, get_rules()) {
+        struct policy_rule rule;
+
+        policy_rule_init(&rule, node->name);
+        n += rule.kind <= POLICY_PATH && rule.kind != POLICY_HOSTS;
+        policy_rule_uninit(&rule);
+    }
     VLOG(n ? VLL_WARN : VLL_INFO, "this host no longer has the Pvrdma "
          "database that it had, so that database's %"PRIuSIZE" restrictions "
          "are lifted; external_ids:pvrdma-remote joins a cluster", n);
@@ -199,31 +298,6 @@ last_policy_configure(bool has_remote_)
     }
 }
 
-/* Returns the member 'name' of the state, with 'rules' for 'scope'. */
-static struct json *
-replace(const char *name, const struct scope *scope, struct json *rules)
-{
-    return policy_rules_replace(state_file_member(state, name, JSON_OBJECT),
-                                scope, rules);
-}
-
-/* Applies each rule in the member 'from' of the state for which the database
- * has no value, and returns those rules. */
-static struct json *
-inherit(const char *from, const struct scope *scope)
-{
-    struct json *inherited = json_object_create();
-    const struct shash_node *node;
-
-    SHASH_FOR_EACH (node, get_rules(from)) {
-        if (!forget && policy_rule_is_in(node->name, scope)
-            && policy_rule_apply(node->name, node->data)) {
-            json_object_put(inherited, node->name, json_clone(node->data));
-        }
-    }
-    return replace(from, scope, inherited);
-}
-
 /* A Switch whose pvrdma-path has a wrong value keeps the last good one. */
 static void
 keep_pins(const struct replica *db, const struct scope *scope)
@@ -231,12 +305,11 @@ keep_pins(const struct replica *db, const struct scope *scope)
     const struct pvrec_switch *sw;
 
     SELECTION_FOR_EACH (sw, replica_select(db, REPLICA_SWITCHES, scope)) {
-        char *key = xasprintf("path\t%s\t", sw->name);
-        const struct json *old = shash_find_data(get_rules("rules"), key);
+        char *key = policy_rule_key(POLICY_PATH, sw->name, "");
 
-        if (old && !sw->created_by[0]
-            && smap_get(&sw->options, "pvrdma-path")) {
-            policy_rule_apply(key, old);
+        if (!sw->created_by[0] && smap_get(&sw->options, "pvrdma-path")
+            && !switch_pin_lookup(sw->name)) {
+            apply_again(key);
         }
         free(key);
     }
@@ -250,13 +323,11 @@ keep_deleted(const struct scope *scope)
     const struct port *port;
 
     SELECTION_FOR_EACH (port, cluster_source->select_ports(scope)) {
-        if (!logical_port_lookup(port->bridge, port->name)) {
-            char *key = xasprintf("peers\t%s\t%s", port->bridge, port->name);
-            const struct json *old = shash_find_data(get_rules("rules"), key);
+        if (!forget && !logical_port_lookup(port->bridge, port->name)) {
+            char *key = policy_rule_key(POLICY_PEERS, port->bridge,
+                                        port->name);
 
-            if (old && !forget) {
-                policy_rule_apply(key, old);
-            }
+            apply_again(key);
             free(key);
         }
     }
@@ -276,8 +347,8 @@ find_opened(const struct json *rules, const struct scope *scope)
         }
     }
     SELECTION_FOR_EACH (port, cluster_source->select_ports(scope)) {
-        char *key = xasprintf("peers\t%s\t%s", port->bridge, port->name);
-        const struct json *old = shash_find_data(get_rules("rules"), key);
+        char *key = policy_rule_key(POLICY_PEERS, port->bridge, port->name);
+        const struct json *old = shash_find_data(get_rules(), key);
         bool had_list = old && !forget && strcmp(
             json_string(json_array_at(old, 0)), SETTING_EVERYBODY) != 0;
 
@@ -302,17 +373,9 @@ find_opened(const struct json *rules, const struct scope *scope)
 static struct json *
 note_switches(void)
 {
-    struct json *names = json_array_create_empty();
-
     sset_clear(&switches);
     cluster_source->add_switches(&switches);
-
-    const char **sorted = sset_sort(&switches);
-    for (size_t i = 0; i < sset_count(&switches); i++) {
-        json_array_add(names, json_string_create(sorted[i]));
-    }
-    free((void *) sorted);
-    return names;
+    return policy_value_from_set(&switches);
 }
 
 /* Takes 'new_state' over, and writes it unless the file has it. */
@@ -326,30 +389,53 @@ save(struct json *new_state)
     state = new_state;
 }
 
-/* Applies the rules of earlier databases that stay in force beside those of
- * the one called 'database', and adds them to 'new_state'. */
+/* Keeps the rules in force if the database called 'database' is a new one. */
 static void
-inherit_rules(const char *database, const struct scope *scope,
-              struct json *new_state)
+follow_database(const char *database)
 {
     const struct json *old = state_file_member(state, "database", JSON_STRING);
-    bool other = (old && json_string(old)[0]
-                  && strcmp(json_string(old), database) != 0);
-    struct json *rules = inherit(other ? "rules" : "inherited", scope);
-    struct json *hosts = inherit(other ? "hosts" : "inherited-hosts", scope);
-    size_t n = (shash_count(json_object(rules))
-                + shash_count(json_object(hosts)));
+    bool was_remote = state_file_member(state, "remote", JSON_TRUE);
 
-    json_object_put(new_state, "inherited", rules);
-    json_object_put(new_state, "inherited-hosts", hosts);
-    if (n) {
+    if (forget) {
+        kept_policy_clear();
+    } else if (old && json_string(old)[0]
+               && strcmp(json_string(old), database) != 0) {
+        kept_policy_add(state_file_member(state, "rules", JSON_OBJECT));
+
+        /* A cluster is no backup of the host's own database. */
+        if (was_remote == has_remote) {
+            kept_policy_await_backup();
+        }
+    }
+}
+
+static void
+complain_of_kept(void)
+{
+    if (kept_policy_count()) {
         complaints_set_cause(NULL, NULL);
         complaints_add(NULL, NULL, xasprintf(
             "the Pvrdma database is empty or another one than before, and "
-            "lacks %"PRIuSIZE" of the old one's restrictions, which stay in "
-            "force: set them again, or drop them (ovs-appctl -t ovs-pvrdmad "
-            "pvrdma/forget-policy)", n));
+            "lacks %"PRIuSIZE" of the old one's restrictions and native "
+            "endpoints, which stay in force: adopt them as \"pvrdma-ctl "
+            "status\" shows, or drop them (ovs-appctl -t ovs-pvrdmad "
+            "pvrdma/forget-policy)", kept_policy_count()));
     }
+}
+
+/* Returns the rules that are in force after an update of 'scope'. */
+static struct json *
+collect(const struct replica *db, const struct scope *scope)
+{
+    bool has_other_groups = policy_rules_follow_groups(
+        scope, cluster_source->select_ports(scope));
+    const struct scope *wide = has_other_groups ? &scope_of_all : scope;
+    struct json *rules = policy_rules_collect(wide);
+
+    policy_rules_collect_switches(db, wide, rules);
+    kept_policy_put_rules(wide, rules);
+    return policy_rules_replace(state_file_member(state, "rules", JSON_OBJECT),
+                                wide, rules);
 }
 
 static void
@@ -384,23 +470,22 @@ last_policy_update(const struct replica *db, struct scope *scope)
                       : xstrdup(""));
     struct json *new_state = json_object_create();
 
+    follow_database(database);
+    scope->all |= kept_policy_finds_backup(db);
     complaints_begin(COMPLAINTS_CLUSTER, scope);
     logical_ports_update(db, scope);
     audit(db, scope);
     keep_pins(db, scope);
-    inherit_rules(database, scope, new_state);
+    kept_policy_update(db, scope, last_policy_get_rules());
+    complain_of_kept();
     keep_deleted(scope);
 
-    const struct scope *wide = policy_rules_follow_groups(scope)
-                               ? &scope_of_all : scope;
-    struct json *rules = replace("rules", wide, policy_rules_collect(wide));
+    struct json *rules = collect(db, scope);
     find_opened(rules, scope);
     json_object_put(new_state, STATE_FILE_VERSION_KEY,
                     json_integer_create(STATE_FILE_POLICY_VERSION));
     json_object_put(new_state, "rules", rules);
-    json_object_put(new_state, "hosts",
-                    replace("hosts", scope,
-                            policy_rules_collect_hosts(scope)));
+    kept_policy_save(new_state);
     json_object_put(new_state, "switches", note_switches());
     json_object_put(new_state, "remote", json_boolean_create(has_remote));
     json_object_put(new_state, "database",
@@ -429,6 +514,14 @@ last_policy_follow(const struct scope *scope)
     }
 }
 
+/* The view is to have the rows of other switches than before. */
+void
+last_policy_follow_switches(void)
+{
+    stale = true;
+    poll_immediate_wake();
+}
+
 /* Is last_policy_update() due even if the database has not changed? */
 bool
 last_policy_is_stale(void)
@@ -440,8 +533,7 @@ last_policy_is_stale(void)
 bool
 last_policy_inherits(void)
 {
-    return !shash_is_empty(get_rules("inherited"))
-           || !shash_is_empty(get_rules("inherited-hosts"));
+    return kept_policy_count();
 }
 
 /* Returns why ports of 'bridge' make no new connection, or NULL. */

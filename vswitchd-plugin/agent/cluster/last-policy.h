@@ -11,22 +11,21 @@
  * them only by a complete view of the database, and keeps them in
  * STATE_FILE_POLICY for the next agent:
  *
- *     {"version": 1,
+ *     {"version": 2,
  *      "database": UUID of the Global row,
  *      "remote": true if external_ids:pvrdma-remote named the database,
  *      "switches": [the switches whose policy is known],
  *      "rules": {as in agent/cluster/policy-rules.h},
- *      "inherited": {those rules that an earlier database had},
- *      "hosts", "inherited-hosts": {the same for the kind "hosts"; optional}}
+ *      and the members of agent/cluster/kept-policy.h}
  *
- * The last two keep a VM's port from going to the first host that reaches an
- * empty database.  They stand apart because agents up to 0.7.0 refuse a file
- * with such a rule in "rules".
+ * Version 1 has no native endpoints and no hosts of switches.  Its rules of
+ * the kind "hosts" are in an optional member of that name.  The kept rules are
+ * repeated in "inherited" and in the optional "inherited-hosts".
  *
  * A host that has a Pvrdma database, but does not know the policy of a switch,
  * holds that switch's new connections back.  A database with another Global
- * row is empty or another cluster's: the old rules stay until it has a value
- * for them, or until "pvrdma/forget-policy".  Removing pvrdma-remote leaves
+ * row is empty, restored or another cluster's: the old rules stay until it
+ * adopts them, or until "pvrdma/forget-policy".  Removing pvrdma-remote leaves
  * the cluster and drops its rules.
  *
  * Place: the main loop configures it, remote-ports.c updates it, and
@@ -49,8 +48,10 @@ void last_policy_wait(void);
 
 void last_policy_update(const struct replica *, struct scope *);
 void last_policy_follow(const struct scope *);
+void last_policy_follow_switches(void);
 bool last_policy_is_stale(void);
 bool last_policy_inherits(void);
+const struct json *last_policy_get_rules(void);
 bool last_policy_restore(const struct json *);
 
 const char *last_policy_get_hold(const char *bridge);

@@ -272,7 +272,7 @@ last_view_restore(const struct json *json)
     struct replica db;
     bool valid = true;
 
-    replica_init(&db, idl);
+    replica_init(&db, idl, &all.switches);
 
     struct ovsdb_idl_txn *txn = ovsdb_idl_txn_create(idl);
     for (size_t i = 0; valid && i < ARRAY_SIZE(tables); i++) {

@@ -645,6 +645,7 @@ is_withdrawn(const struct pass *p, const struct occupant *o)
     return has_present_mark(p, ids)
            || (lp && lp->requested_host
                && strcmp(lp->requested_host, host) != 0
+               && !logical_port_lists_host(lp, host)
                && !strncmp(mark, host, strlen(host))
                && mark[strlen(host)] == '/');
 }

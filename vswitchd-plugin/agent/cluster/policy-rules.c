@@ -5,79 +5,175 @@
 
 #include "agent/cluster/policy-rules.h"
 
+#include <arpa/inet.h>
 #include <stdlib.h>
 #include <string.h>
 
 #include "agent/cluster/claims.h"
-#include "agent/cluster/cluster.h"
 #include "agent/cluster/logical-ports.h"
+#include "agent/cluster/replica.h"
 #include "agent/config/policy.h"
 #include "agent/port/port.h"
 #include "agent/util/port-map.h"
+#include "common/gateway-keys.h"
 #include "common/ovs-compat.h"
 #include "common/peer-list.h"
 #include "common/value.h"
 #include "openvswitch/json.h"
 #include "openvswitch/shash.h"
-#include "openvswitch/type-props.h"
+#include "ovsdb/pvrdma-idl.h"
+#include "packets.h"
 #include "util.h"
 
-enum rule_kind {
-    RULE_PEERS, RULE_GIDS, RULE_VLAN, RULE_PATH, RULE_GROUP, RULE_HOSTS
-};
-
-/* A rule, parsed. */
-struct rule {
-    enum rule_kind kind;
-    const char *subject;        /* "SWITCH\tPORT" or "SWITCH\t". */
-    uint16_t vlan;              /* RULE_VLAN. */
-    enum port_path path;        /* RULE_PATH. */
-};
-
 static const char *const kind_names[] = {
-    [RULE_PEERS] = "peers\t", [RULE_GIDS] = "gids\t",
-    [RULE_VLAN] = "vlan\t", [RULE_PATH] = "path\t", [RULE_GROUP] = "group\t",
-    [RULE_HOSTS] = "hosts\t",
+    [POLICY_PEERS] = "peers\t", [POLICY_GIDS] = "gids\t",
+    [POLICY_VLAN] = "vlan\t", [POLICY_GROUP] = "group\t",
+    [POLICY_HOSTS] = "hosts\t", [POLICY_PATH] = "path\t",
+    [POLICY_MEMBERS] = "members\t", [POLICY_NATIVE] = "native\t",
 };
 
 /* A port's group is a rule only if a list of peers names that group. */
 static struct sset named_groups = SSET_INITIALIZER(&named_groups);
 static struct port_map namings = PORT_MAP_INITIALIZER(&namings);
 
-static void
-put_rule(struct json *rules, enum rule_kind kind, const char *bridge,
-         const char *port, struct json *values)
-{
-    char *key = xasprintf("%s%s\t%s", kind_names[kind], bridge, port);
+/* Values. */
 
-    json_object_put(rules, key, values);
-    free(key);
-}
-
-static void
-put_value(struct json *rules, enum rule_kind kind, const char *bridge,
-          const char *port, const char *value)
+/* Is 'json' an array of strings? */
+bool
+policy_value_is_valid(const struct json *json)
 {
-    put_rule(rules, kind, bridge, port,
-             json_array_create_1(json_string_create(value)));
-}
-
-static void
-put_list(struct json *rules, enum rule_kind kind,
-         const struct port_map_node *port, const struct sset *list)
-{
-    if (sset_is_empty(list)) {
-        return;
+    if (json->type != JSON_ARRAY) {
+        return false;
     }
+    for (size_t i = 0; i < json_array_size(json); i++) {
+        if (json_array_at(json, i)->type != JSON_STRING) {
+            return false;
+        }
+    }
+    return true;
+}
 
-    struct json *values = json_array_create_empty();
+/* Returns the items of 'list', sorted. */
+struct json *
+policy_value_from_set(const struct sset *list)
+{
+    struct json *value = json_array_create_empty();
     const char **sorted = sset_sort(list);
 
     for (size_t i = 0; i < sset_count(list); i++) {
-        json_array_add(values, json_string_create(sorted[i]));
+        json_array_add(value, json_string_create(sorted[i]));
     }
     free((void *) sorted);
-    put_rule(rules, kind, port->bridge, port->name, values);
+    return value;
+}
+
+/* Replaces the items of 'list' by those of 'value'. */
+void
+policy_value_to_set(const struct json *value, struct sset *list)
+{
+    sset_clear(list);
+    for (size_t i = 0; i < json_array_size(value); i++) {
+        sset_add(list, json_string(json_array_at(value, i)));
+    }
+}
+
+static struct json *
+make_value(const char *string)
+{
+    return json_array_create_1(json_string_create(string));
+}
+
+static struct json *
+make_list(const struct sset *list)
+{
+    return sset_is_empty(list) ? NULL : policy_value_from_set(list);
+}
+
+/* Returns the value of 'kind' that 'lp' has, or NULL. */
+static struct json *
+read_port(const struct logical_port *lp, enum policy_kind kind)
+{
+    if (kind == POLICY_VLAN) {
+        return lp->vlan < 0 ? NULL : json_array_create_1(
+            json_string_create_nocopy(xasprintf("%d", lp->vlan)));
+    }
+    if (kind == POLICY_GROUP) {
+        return lp->group ? make_value(lp->group) : NULL;
+    }
+    if (kind == POLICY_HOSTS) {
+        /* Each VM would otherwise repeat all hosts of its switch. */
+        return lp->has_all_hosts ? make_value(CLAIMS_ALL_HOSTS)
+                                 : make_list(&lp->hosts);
+    }
+    return make_list(kind == POLICY_PEERS ? &lp->allowed_peers
+                                          : &lp->allowed_gids);
+}
+
+/* Keys. */
+
+/* Returns a key, malloc()ed. */
+char *
+policy_rule_key(enum policy_kind kind, const char *bridge, const char *name)
+{
+    return xasprintf("%s%s\t%s", kind_names[kind], bridge, name);
+}
+
+/* Returns the kind with which 'key' begins, or -1. */
+static int
+find_kind(const char *key)
+{
+    for (size_t i = 0; i < ARRAY_SIZE(kind_names); i++) {
+        if (!strncmp(key, kind_names[i], strlen(kind_names[i]))) {
+            return (int) i;
+        }
+    }
+    return -1;
+}
+
+void
+policy_rule_init(struct policy_rule *rule, const char *key)
+{
+    const char *bridge = strchr(key, '\t') + 1;
+    const char *tab = strchr(bridge, '\t');
+
+    *rule = (struct policy_rule) {
+        find_kind(key), xmemdup0(bridge, tab - bridge), xstrdup(tab + 1),
+    };
+}
+
+void
+policy_rule_uninit(struct policy_rule *rule)
+{
+    free(rule->bridge);
+    free(rule->name);
+}
+
+struct policy_form
+policy_rule_get_form(const struct policy_rule *rule)
+{
+    enum policy_kind kind = rule->kind;
+
+    return (struct policy_form) {
+        .is_list = (kind == POLICY_PEERS || kind == POLICY_GIDS
+                    || kind == POLICY_HOSTS || kind == POLICY_MEMBERS),
+        .may_be_nobody = kind == POLICY_PEERS,
+        .is_grant = kind == POLICY_GROUP || kind == POLICY_HOSTS,
+    };
+}
+
+/* Sets of rules. */
+
+/* Takes 'value' over, which is NULL for no rule. */
+static void
+put_rule(struct json *rules, enum policy_kind kind, const char *bridge,
+         const char *name, struct json *value)
+{
+    if (value) {
+        char *key = policy_rule_key(kind, bridge, name);
+
+        json_object_put(rules, key, value);
+        free(key);
+    }
 }
 
 static void
@@ -94,9 +190,11 @@ add_namings(const char *bridge, const char *port, const struct sset *peers)
 }
 
 /* Finds the groups that the lists of peers in 'scope' name.  Returns true if
- * the named ones are others than before, which concerns any port's rules. */
+ * the named ones are others than before, which concerns any port's rules.
+ * 'own_ports', which it consumes, are this host's "struct port"s there. */
 bool
-policy_rules_follow_groups(const struct scope *scope)
+policy_rules_follow_groups(const struct scope *scope,
+                           struct selection own_ports)
 {
     struct sset named = SSET_INITIALIZER(&named);
     const struct port_map_node *n;
@@ -108,7 +206,7 @@ policy_rules_follow_groups(const struct scope *scope)
 
         add_namings(n->bridge, n->name, &lp->allowed_peers);
     }
-    SELECTION_FOR_EACH (port, cluster_source->select_ports(scope)) {
+    SELECTION_FOR_EACH (port, own_ports) {
         add_namings(port->bridge, port->name, &port->policy.allowed_peers);
     }
     PORT_MAP_FOR_EACH (n, &namings) {
@@ -121,27 +219,7 @@ policy_rules_follow_groups(const struct scope *scope)
     return changed;
 }
 
-/* Returns the rules of the kind "hosts" that are in force in 'scope'. */
-struct json *
-policy_rules_collect_hosts(const struct scope *scope)
-{
-    struct json *rules = json_object_create();
-    const struct port_map_node *n;
-
-    SELECTION_FOR_EACH (n, port_map_select(logical_ports_get_all(), scope)) {
-        const struct logical_port *lp = n->data;
-
-        /* Each VM would otherwise repeat all hosts of its switch. */
-        if (lp->has_all_hosts) {
-            put_value(rules, RULE_HOSTS, n->bridge, n->name, CLAIMS_ALL_HOSTS);
-        } else {
-            put_list(rules, RULE_HOSTS, n, &lp->hosts);
-        }
-    }
-    return rules;
-}
-
-/* Returns the other rules that are in force in 'scope'. */
+/* Returns the rules that logical-ports.h has in 'scope'. */
 struct json *
 policy_rules_collect(const struct scope *scope)
 {
@@ -151,36 +229,114 @@ policy_rules_collect(const struct scope *scope)
 
     SELECTION_FOR_EACH (n, port_map_select(logical_ports_get_all(), scope)) {
         const struct logical_port *lp = n->data;
-        char vlan[INT_STRLEN(int) + 1];
 
-        put_list(rules, RULE_PEERS, n, &lp->allowed_peers);
-        put_list(rules, RULE_GIDS, n, &lp->allowed_gids);
-        if (lp->vlan >= 0) {
-            snprintf(vlan, sizeof vlan, "%d", lp->vlan);
-            put_value(rules, RULE_VLAN, n->bridge, n->name, vlan);
-        }
-        if (lp->group && sset_contains(&named_groups, lp->group)) {
-            put_value(rules, RULE_GROUP, n->bridge, n->name, lp->group);
+        for (enum policy_kind kind = 0; kind <= POLICY_HOSTS; kind++) {
+            if (kind != POLICY_GROUP
+                || (lp->group && sset_contains(&named_groups, lp->group))) {
+                put_rule(rules, kind, n->bridge, n->name, read_port(lp, kind));
+            }
         }
     }
     SELECTION_FOR_EACH (node, scope_select(scope, &scope->switches,
                                            switch_pins_get_all())) {
         const struct switch_pin *pin = node->data;
 
-        put_value(rules, RULE_PATH, node->name, "", port_path_name(pin->path));
+        put_rule(rules, POLICY_PATH, node->name, "",
+                 make_value(port_path_name(pin->path)));
     }
     return rules;
 }
 
-/* Is the valid rule 'key' of a port or switch in 'scope'? */
+static void
+collect_natives(const struct replica *db, struct json *rules)
+{
+    const struct pvrec_native_endpoint *row;
+
+    PVREC_NATIVE_ENDPOINT_FOR_EACH (row, db->idl) {
+        char *name = xasprintf("%"PRId64"/%s", row->vlan, row->gid);
+        const char *wire_vlan = smap_get_def(&row->external_ids,
+                                             GATEWAY_WIRE_VLAN, "auto");
+
+        put_rule(rules, POLICY_NATIVE, row->switch_, name, json_array_create_3(
+            json_string_create(row->protocol ? row->protocol : "any"),
+            json_string_create(wire_vlan),
+            json_string_create(row->description)));
+        free(name);
+    }
+}
+
+/* Adds the other rules in 'scope' to 'rules', as 'db' has them: the hosts of
+ * switches, and the native endpoints. */
+void
+policy_rules_collect_switches(const struct replica *db,
+                              const struct scope *scope, struct json *rules)
+{
+    const struct pvrec_switch *sw;
+
+    SELECTION_FOR_EACH (sw, replica_select(db, REPLICA_SWITCHES, scope)) {
+        if (!sw->created_by[0]) {
+            struct sset hosts = SSET_INITIALIZER(&hosts);
+
+            sset_add_array(&hosts, sw->hosts, sw->n_hosts);
+            put_rule(rules, POLICY_MEMBERS, sw->name, "", make_list(&hosts));
+            sset_destroy(&hosts);
+        }
+    }
+    if (scope->all) {
+        collect_natives(db, rules);
+    }
+}
+
+/* Returns the rules of 'db' that admit something by being there: the native
+ * endpoints, and the members of the groups that the rules 'old' or this host's
+ * ports name. */
+struct json *
+policy_rules_collect_grants(const struct replica *db, const struct json *old)
+{
+    struct json *rules = json_object_create();
+    const struct port_map_node *n;
+    const struct shash_node *node;
+    struct sset named;
+
+    sset_clone(&named, &named_groups);
+    SHASH_FOR_EACH (node, json_object(old)) {
+        for (size_t i = 0; (find_kind(node->name) == POLICY_PEERS
+                            && i < json_array_size(node->data)); i++) {
+            const char *group = peer_list_get_group(
+                json_string(json_array_at(node->data, i)));
+
+            if (group) {
+                sset_add(&named, group);
+            }
+        }
+    }
+    PORT_MAP_FOR_EACH (n, logical_ports_get_all()) {
+        const struct logical_port *lp = n->data;
+
+        if (lp->group && sset_contains(&named, lp->group)) {
+            put_rule(rules, POLICY_GROUP, n->bridge, n->name,
+                     make_value(lp->group));
+        }
+    }
+    sset_destroy(&named);
+    collect_natives(db, rules);
+    return rules;
+}
+
+/* Is the valid rule 'key' of a port or switch in 'scope'?  A native endpoint
+ * is only in the scope of all. */
 bool
 policy_rule_is_in(const char *key, const struct scope *scope)
 {
     const char *bridge = strchr(key, '\t') + 1;
     const char *port = strchr(bridge, '\t') + 1;
+    int kind = find_kind(key);
 
-    if (strncmp(key, kind_names[RULE_PATH], bridge - key) != 0) {
+    if (kind <= POLICY_HOSTS) {
         return scope_has_port(scope, port);
+    }
+    if (kind == POLICY_NATIVE) {
+        return scope->all;
     }
     char *name = xmemdup0(bridge, port - 1 - bridge);
     bool is_in = scope_has_switch(scope, name);
@@ -225,36 +381,22 @@ policy_rules_replace(const struct json *old, const struct scope *scope,
 }
 
 static bool
-parse_rule(const char *key, const struct json *values, struct rule *rule)
+is_valid(const char *key, const struct json *value)
 {
-    *rule = (struct rule) { .subject = NULL };
-    for (size_t i = 0; i < ARRAY_SIZE(kind_names); i++) {
-        if (!strncmp(key, kind_names[i], strlen(kind_names[i]))) {
-            rule->kind = i;
-            rule->subject = key + strlen(kind_names[i]);
-        }
-    }
-    if (!rule->subject || !strchr(rule->subject, '\t')
-        || values->type != JSON_ARRAY || !json_array_size(values)) {
+    int kind = find_kind(key);
+
+    if (kind < 0 || !strchr(key + strlen(kind_names[kind]), '\t')
+        || !policy_value_is_valid(value) || !json_array_size(value)) {
         return false;
     }
-    for (size_t i = 0; i < json_array_size(values); i++) {
-        if (json_array_at(values, i)->type != JSON_STRING) {
-            return false;
-        }
-    }
 
-    const char *first = json_string(json_array_at(values, 0));
-    char *error = (rule->kind == RULE_VLAN
-                   ? value_parse_vlan(first, &rule->vlan) : NULL);
+    const char *first = json_string(json_array_at(value, 0));
+    uint16_t vlan;
+    char *error = kind == POLICY_VLAN ? value_parse_vlan(first, &vlan) : NULL;
     bool valid = !error;
 
     free(error);
-    if (rule->kind == RULE_PATH) {
-        rule->path = policy_path_from_string(first);
-        valid = rule->path != PORT_PATH_NONE;
-    }
-    return valid;
+    return valid && (kind != POLICY_PATH || policy_path_from_string(first));
 }
 
 /* Is 'rules', which may be NULL, a set of rules and nothing else? */
@@ -262,77 +404,119 @@ bool
 policy_rules_are_valid(const struct json *rules)
 {
     const struct shash_node *node;
-    struct rule rule;
 
     if (!rules || rules->type != JSON_OBJECT) {
         return false;
     }
     SHASH_FOR_EACH (node, json_object(rules)) {
-        if (!parse_rule(node->name, node->data, &rule)) {
+        if (!is_valid(node->name, node->data)) {
             return false;
         }
     }
     return true;
 }
 
-static bool
-apply_path(const struct rule *rule)
-{
-    char *bridge = xmemdup0(rule->subject, strlen(rule->subject) - 1);
-    bool unset = !switch_pin_lookup(bridge);
+/* One rule. */
 
-    if (unset) {
-        switch_pin_add(bridge, rule->path);
+/* Returns false unless 'rule' with 'value' admits a native endpoint that has
+ * an address. */
+bool
+policy_rule_get_native(const struct policy_rule *rule,
+                       const struct json *value, struct policy_native *native)
+{
+    unsigned int vlan, wire_vid;
+    int n = 0;
+
+    if (rule->kind != POLICY_NATIVE || json_array_size(value) != 3
+        || !ovs_scan(rule->name, "%u/%n", &vlan, &n) || vlan > VLAN_VID_MASK
+        || inet_pton(AF_INET6, rule->name + n, &native->gid) != 1) {
+        return false;
     }
-    free(bridge);
-    return unset;
+    native->vlan = vlan;
+    value_format_ip(&native->gid, native->address);
+    native->protocol = json_string(json_array_at(value, 0));
+    native->wire_vlan = json_string(json_array_at(value, 1));
+    native->has_wire_vlan = str_to_uint(native->wire_vlan, 10, &wire_vid)
+                            && wire_vid <= VLAN_VID_MASK;
+    native->wire_vid = native->has_wire_vlan ? wire_vid : 0;
+    native->description = json_string(json_array_at(value, 2));
+    return true;
 }
 
-/* Puts a rule in force, unless another value is in force for its key.  Returns
- * true if it did. */
-bool
-policy_rule_apply(const char *key, const struct json *values)
+/* Returns the value of 'rule' in 'db', as policy-merge.h has values.
+ * logical-ports.h must have that of 'db' too, and 'of_switches' is from
+ * policy_rules_collect_switches(). */
+struct json *
+policy_rule_read(const struct policy_rule *rule, const struct replica *db,
+                 const struct json *of_switches)
 {
-    struct rule rule;
+    struct json *value = NULL;
+    bool has_row = false;
 
-    if (!parse_rule(key, values, &rule)) {
-        return false;
+    if (rule->kind <= POLICY_HOSTS) {
+        const struct logical_port *lp = logical_port_lookup(rule->bridge,
+                                                            rule->name);
+
+        has_row = lp && lp->is_operators;
+        value = has_row ? read_port(lp, rule->kind) : NULL;
+    } else if (rule->kind == POLICY_PATH) {
+        const struct pvrec_switch *sw = replica_find_switch(db, rule->bridge);
+        const struct switch_pin *pin = switch_pin_lookup(rule->bridge);
+
+        has_row = sw && !sw->created_by[0];
+        value = pin ? make_value(port_path_name(pin->path)) : NULL;
+    } else {
+        char *key = policy_rule_key(rule->kind, rule->bridge, rule->name);
+
+        value = json_nullable_clone(shash_find_data(json_object(of_switches),
+                                                    key));
+        free(key);
     }
-    if (rule.kind == RULE_PATH) {
-        return apply_path(&rule);
+    return value ? value
+           : has_row ? make_value("") : json_array_create_empty();
+}
+
+static void
+apply_path(const char *bridge, enum port_path path)
+{
+    struct switch_pin *pin = CONST_CAST(struct switch_pin *,
+                                        switch_pin_lookup(bridge));
+
+    if (pin) {
+        pin->path = path;
+    } else {
+        switch_pin_add(bridge, path);
+    }
+}
+
+/* Gives logical-ports.h the 'value' of 'rule', if it has rules of that kind.
+ */
+void
+policy_rule_apply(const struct policy_rule *rule, const struct json *value)
+{
+    const char *first = json_string(json_array_at(value, 0));
+
+    if (rule->kind == POLICY_PATH) {
+        apply_path(rule->bridge, policy_path_from_string(first));
+    }
+    if (rule->kind > POLICY_HOSTS) {
+        return;
     }
 
-    const char *tab = strchr(rule.subject, '\t');
-    char *bridge = xmemdup0(rule.subject, tab - rule.subject);
-    struct logical_port *lp = logical_port_ensure(bridge, tab + 1);
+    struct logical_port *lp = logical_port_ensure(rule->bridge, rule->name);
+    if (rule->kind == POLICY_VLAN) {
+        uint16_t vlan = 0;
 
-    free(bridge);
-    if (rule.kind == RULE_VLAN) {
-        bool unset = lp->vlan < 0;
-
-        lp->vlan = unset ? rule.vlan : lp->vlan;
-        return unset;
+        free(value_parse_vlan(first, &vlan));
+        lp->vlan = vlan;
+    } else if (rule->kind == POLICY_GROUP) {
+        free(lp->group);
+        lp->group = first[0] ? xstrdup(first) : NULL;
+    } else if (rule->kind == POLICY_HOSTS) {
+        policy_value_to_set(value, &lp->hosts);
+        lp->has_all_hosts = false;
+    } else {
+        policy_value_to_set(value, (rule->kind == POLICY_PEERS
+                                    ? &lp->allowed_peers : &lp->allowed_gids));
     }
-    if (rule.kind == RULE_GROUP) {
-        /* Membership admits a port, so an operator's row without a group
-         * overrides it too. */
-        bool unset = !lp->group && !lp->is_operators;
-
-        if (unset) {
-            lp->group = xstrdup(json_string(json_array_at(values, 0)));
-        }
-        return unset;
-    }
-
-    struct sset *list = (rule.kind == RULE_PEERS ? &lp->allowed_peers
-                         : rule.kind == RULE_HOSTS ? &lp->hosts
-                         : &lp->allowed_gids);
-    if (!sset_is_empty(list)
-        || (rule.kind == RULE_HOSTS && lp->is_operators)) {
-        return false;
-    }
-    for (size_t i = 0; i < json_array_size(values); i++) {
-        sset_add(list, json_string(json_array_at(values, i)));
-    }
-    return true;
 }

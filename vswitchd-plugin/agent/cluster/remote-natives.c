@@ -5,15 +5,14 @@
 
 #include "agent/cluster/remote-natives.h"
 
-#include <arpa/inet.h>
-#include <limits.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "agent/cluster/policy-rules.h"
 #include "agent/path/path.h"
-#include "common/gateway-keys.h"
-#include "ovsdb/pvrdma-idl.h"
-#include "packets.h"
+#include "agent/util/scope.h"
+#include "openvswitch/json.h"
+#include "openvswitch/shash.h"
 #include "util.h"
 
 static struct path_native *natives;
@@ -38,37 +37,49 @@ compare_natives(const void *a, const void *b)
                   ((const struct path_native *) b)->gid, sizeof natives->gid);
 }
 
-/* Reads all anew from 'idl'. */
-void
-remote_natives_read(struct ovsdb_idl *idl)
+static void
+read_rules(const struct json *rules)
 {
-    const struct pvrec_native_endpoint *row;
+    const struct shash_node *node;
     size_t allocated = 0;
 
-    PVREC_NATIVE_ENDPOINT_FOR_EACH (row, idl) {
-        uint8_t gid[16];
+    SHASH_FOR_EACH (node, json_object(rules)) {
+        struct policy_native found;
+        struct policy_rule rule;
 
-        if (inet_pton(AF_INET6, row->gid, gid) != 1) {
-            continue;
+        policy_rule_init(&rule, node->name);
+        if (policy_rule_get_native(&rule, node->data, &found)) {
+            if (n_natives == allocated) {
+                natives = x2nrealloc(natives, &allocated, sizeof *natives);
+            }
+            struct path_native *native = &natives[n_natives++];
+            native->bridge = xstrdup(rule.bridge);
+            native->is_nvme = !strcmp(found.protocol, "nvme");
+            native->vlan = found.vlan;
+            native->has_wire_vlan = found.has_wire_vlan;
+            native->wire_vlan = found.wire_vid;
+            native->description = xstrdup(found.description);
+            memcpy(native->gid, &found.gid, sizeof native->gid);
         }
-        if (n_natives == allocated) {
-            natives = x2nrealloc(natives, &allocated, sizeof *natives);
-        }
-        struct path_native *native = &natives[n_natives++];
-        native->bridge = xstrdup(row->switch_);
-        native->is_nvme = nullable_string_is_equal(row->protocol, "nvme");
-        native->vlan = row->vlan;
-
-        unsigned int wire_vlan = smap_get_uint(&row->external_ids,
-                                               GATEWAY_WIRE_VLAN, UINT_MAX);
-        native->has_wire_vlan = wire_vlan <= VLAN_VID_MASK;
-        native->wire_vlan = native->has_wire_vlan ? wire_vlan : 0;
-        native->description = xstrdup(row->description);
-        memcpy(native->gid, gid, sizeof native->gid);
+        policy_rule_uninit(&rule);
     }
     if (n_natives) {
         qsort(natives, n_natives, sizeof *natives, compare_natives);
     }
+}
+
+/* Reads all anew from 'policy', a set of rules, or with NULL from 'db'. */
+void
+remote_natives_read(const struct json *policy, const struct replica *db)
+{
+    struct json *rules = json_nullable_clone(policy);
+
+    if (!rules) {
+        rules = json_object_create();
+        policy_rules_collect_switches(db, &scope_of_all, rules);
+    }
+    read_rules(rules);
+    json_destroy(rules);
 }
 
 /* Returns all '*n', in the order of their addresses. */

@@ -710,7 +710,7 @@ remote_ports_update(const struct replica *db, const char *own_name,
     last_policy_update(db, scope);
     if (scope->all) {
         remote_natives_clear();
-        remote_natives_read(db->idl);
+        remote_natives_read(last_policy_get_rules(), db);
     }
     if (scope->all || !sset_is_empty(&scope->hosts)) {
         read_hosts(db->idl, own_name, instance, scope);

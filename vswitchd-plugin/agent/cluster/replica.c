@@ -47,10 +47,12 @@ static const struct {
     { &pvrec_table_native_endpoint, { NULL } },
 };
 
+/* The caller keeps 'switches' up to date. */
 void
-replica_init(struct replica *db, struct ovsdb_idl *idl)
+replica_init(struct replica *db, struct ovsdb_idl *idl,
+             const struct sset *switches)
 {
-    *db = (struct replica) { .idl = idl };
+    *db = (struct replica) { .idl = idl, .switches = switches };
     for (size_t i = 0; i < ARRAY_SIZE(tracked); i++) {
         for (size_t j = 0; j < tracked[i].table->n_columns; j++) {
             ovsdb_idl_track_add_column(idl, &tracked[i].table->columns[j]);

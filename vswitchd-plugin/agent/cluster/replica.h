@@ -33,10 +33,12 @@ enum replica_index {
 struct replica {
     struct ovsdb_idl *idl;
     struct ovsdb_idl_index *indexes[N_REPLICA_INDEXES];
+    const struct sset *switches;        /* Whose rows a complete view has. */
     struct uuid global;         /* At the last replica_take_changes(). */
 };
 
-void replica_init(struct replica *, struct ovsdb_idl *);
+void replica_init(struct replica *, struct ovsdb_idl *,
+                  const struct sset *switches);
 void replica_take_changes(struct replica *, const char *own_name,
                           struct scope *);
 
