@@ -116,6 +116,10 @@ done
 %systemd_post ovs-pvrdmad.service pvrdma-cluster.service pvrdma-metrics.timer
 
 %preun
+# This comes first, so that a refusal leaves everything running.
+if [ $1 = 0 ] && [ "${PVRDMA_FORCE_REMOVAL-}" != yes ]; then
+    %{_libexecdir}/ovs-pvrdma/pvrdma-libvirt check-removal || exit 1
+fi
 %systemd_preun ovs-pvrdmad.service pvrdma-cluster.service pvrdma-metrics.timer
 [ $1 != 0 ] || systemctl stop 'pvrdma-vm@*.service' || :
 

@@ -453,6 +453,7 @@ dist_attach_DATA = \
 	utilities/ctl/attach/port.py \
 	utilities/ctl/attach/ram.py \
 	utilities/ctl/attach/remote.py \
+	utilities/ctl/attach/removal.py \
 	utilities/ctl/attach/undo.py \
 	utilities/ctl/attach/virsh.py \
 	utilities/ctl/attach/xmltree.py

@@ -442,6 +442,22 @@ def other_user():
     sh('pvrdma-ctl -t 240 --file=/var/lib/openvswitch/own.db init-local')
 
 
+def vm_removal():
+    """a refused removal leaves the units and their guests running"""
+    state = ('systemctl show -P MainPID -P UnitFileState ovs-pvrdmad '
+             'pvrdma-cluster')
+    guest = Guest('vm10', 'initiator', '10.8.0.10')
+    target = Guest('vm11', 'target', '10.8.0.11')
+    guest.run_all('connect to=10.8.0.11', *IO)
+    before = sh(state)
+    said = sh('! dpkg --purge ovs-pvrdma 2>&1')
+    assert 'the VM on port vm11' in said and sh(state) == before, said
+    guest.run_all(*IO)
+    assert guest.disk() == target.disk()
+    guest.end()
+    target.end()
+
+
 def purge():
     """purging the packages stops the units"""
     sh('dpkg --purge ovs-pvrdma pvrdma-run >&2')

@@ -103,14 +103,16 @@ def run_inside(bed, step):
 
 STEPS = (boot, booted.install, booted.cluster, booted.rules, booted.traffic,
          booted.confinement, booted.vm_device, booted.vm_traffic,
-         booted.vm_upgrade, booted.vm_hca, booted.vm_gateway, booted.vm_roce,
-         booted.metrics, libvirt, booted.manager, booted.reboot,
-         booted.restore, booted.other_user, booted.purge)
+         booted.vm_upgrade, booted.vm_removal, booted.vm_hca,
+         booted.vm_gateway, booted.vm_roce, booted.metrics, libvirt,
+         booted.manager, booted.reboot, booted.restore, booted.other_user,
+         booted.purge)
 
 # The host's life needs none of these, so stages.ini may list them as long.
 # Each has the step that it needs itself.
 ASIDES = {booted.rules: 'cluster', booted.vm_traffic: 'vm_device',
           booted.vm_upgrade: 'vm_device', booted.vm_hca: 'vm_device',
+          booted.vm_removal: 'vm_device',
           booted.vm_gateway: 'vm_hca', booted.vm_roce: 'vm_gateway',
           libvirt: 'metrics', booted.other_user: 'restore'}
 

@@ -13,6 +13,7 @@
       devices.py    starts and stops pvrdma-vm; also for Proxmox's hookscript
       owner.py      who may open its sockets
     exposed.py    the domains that an unplug would end, for the doctor
+    removal.py    the VMs for which the packages refuse their removal
     mark.py       the element by which the hook knows a domain
 
 This module has what all others use: errors, messages and commands."""
