@@ -531,8 +531,8 @@
     <column name="kept">
       The native endpoints and restrictions that the host keeps from an earlier
       database, for <code>pvrdma-ctl status</code>.  Each key describes one to
-      an operator, and its value has the arguments of <code>pvrdma-ctl</code>
-      that adopt it.  The agent lists the first 32.
+      an operator, and its value is a JSON array with the arguments of
+      <code>pvrdma-ctl</code> that adopt it.  The agent lists the first 32.
     </column>
   </table>
 

@@ -34,6 +34,9 @@ void text_trim(char *);
 void text_copy(char *out, const char *, size_t size);
 const char *text_quote(char *out, size_t size, const char *word);
 
+/* The 'size' with which text_quote() cuts no word of LENGTH bytes. */
+#define TEXT_QUOTED_SIZE(LENGTH) (4 * (LENGTH) + 3)
+
 /* 'WORD' as a command that is printed must have it.  The result lasts until
  * the end of the block. */
 #define SHELL_WORD(WORD) text_quote((char[512]) { 0 }, 512, WORD)

@@ -16,9 +16,9 @@ sys.dont_write_bytecode = True
 sys.path.append(os.environ['PVRDMA_TESTDIR'] + '/overlap')
 import nvme_array                                       # noqa: E402
 from commands import (                                  # noqa: E402
-    appctl, attempt, ctl, on, run_tests, try_ctl, vsctl, wait_for)
+    appctl, attempt, ctl, on, run_tests, stopped, try_ctl, vsctl, wait_for)
 from ends import Database                               # noqa: E402
-from far import restart, rundir                         # noqa: E402
+from far import pid_of, restart, rundir                 # noqa: E402
 
 HOSTS = 'h1', 'h2', 'h3'
 OLD_ARRAY, NEW_ARRAY, ARRAY = '192.0.2.40', '192.0.2.41', '192.0.2.42'
@@ -199,6 +199,18 @@ def test_many():
         change(' -- '.join(re.findall(
             'with "pvrdma-ctl (.*?)", or ', str(findings().values()))))
     assert not findings() and sorted(ctl('native-list').split('\n')) == before
+
+
+def test_forged():
+    """A host's word gets into a remedy only as arguments of pvrdma-ctl."""
+    with stopped(pid_of('h3', 'ovs-pvrdmad')):
+        for value, remedy in (('["a;b", "$(c)"]', "pvrdma-ctl 'a;b' '$(c)'"),
+                              ('a;b', None)):
+            on('h1', 'pvrdma-ctl', 'set', 'Host_Private', 'h3',
+               'kept:x=' + json.dumps(value))
+            found, = findings().values()
+            assert (found and found.split('"')[1]) == remedy, found
+        ctl('clear Host_Private h3 kept')
 
 
 def test_disk():

@@ -11,6 +11,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/text.h"
 #include "common/escape.h"
 #include "common/gateway-keys.h"
 #include "common/ovs-compat.h"
@@ -212,15 +213,40 @@ struct keepers {
     struct svec hosts;                  /* Their names. */
 };
 
+/* Returns NULL or the malloc()ed remedy for 'value' of Host_Private:kept.  A
+ * host has written that, so the shell must see nothing but arguments. */
+static char *
+make_adoption(const char *value)
+{
+    struct json *words = json_from_string(value);
+    size_t n = words->type == JSON_ARRAY ? json_array_size(words) : 0;
+    struct ds command = DS_EMPTY_INITIALIZER;
+
+    for (size_t i = 0; i < n; i++) {
+        const struct json *word = json_array_at(words, i);
+        const char *text = word->type == JSON_STRING ? json_string(word) : "";
+        size_t size = TEXT_QUOTED_SIZE(strlen(text));
+        char *quoted = xmalloc(size);
+
+        ds_put_format(&command, " %s", text_quote(quoted, size, text));
+        free(quoted);
+    }
+
+    char *remedy = !n ? NULL : xasprintf(
+        "adopt it with \"pvrdma-ctl%s\", or drop all that a host keeps with "
+        "\"ovs-appctl -t ovs-pvrdmad pvrdma/forget-policy\" there",
+        ds_cstr(&command));
+    ds_destroy(&command);
+    json_destroy(words);
+    return remedy;
+}
+
 static void
 report_keepers(struct doctor *doctor, struct keepers *k)
 {
     size_t n = pvctl_wants_json() ? k->hosts.n : MIN(k->hosts.n, MAX_KEEPERS);
     struct ds names = DS_EMPTY_INITIALIZER;
-    char *remedy = !k->entry->value[0] ? NULL : xasprintf(
-        "adopt it with \"pvrdma-ctl %s\", or drop all that a host keeps with "
-        "\"ovs-appctl -t ovs-pvrdmad pvrdma/forget-policy\" there",
-        k->entry->value);
+    char *remedy = make_adoption(k->entry->value);
 
     svec_sort(&k->hosts);
     for (size_t i = 0; i < n; i++) {

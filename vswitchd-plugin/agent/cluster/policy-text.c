@@ -9,37 +9,47 @@
 
 #include "agent/cluster/policy-merge.h"
 #include "agent/cluster/policy-rules.h"
-#include "base/text.h"
 #include "common/ovs-compat.h"
 #include "openvswitch/dynamic-string.h"
 #include "smap.h"
 #include "util.h"
 
-/* Appends 'before', and then 'word' as a shell needs it. */
+#define PUT_WORDS(COMMAND, ...) \
+    put_words(COMMAND, (const char *const[]) { __VA_ARGS__, NULL })
+
 static void
-put_word(struct ds *ds, const char *before, const char *word)
+put_words(struct json *command, const char *const words[])
 {
-    ds_put_format(ds, "%s%s", before, SHELL_WORD(word));
+    for (size_t i = 0; words[i]; i++) {
+        json_array_add(command, json_string_create(words[i]));
+    }
 }
 
-/* Appends " KEY=ITEM,ITEM...", with 'quote' around each item. */
 static void
-put_setting(struct ds *ds, const char *key, const struct json *value,
-            const char *quote)
+put_setting(struct json *command, const char *key, const char *value)
 {
-    ds_put_format(ds, " %s=", key);
-    for (size_t i = 0; i < json_array_size(value); i++) {
-        char *item = xasprintf("%s%s%s", quote,
-                               json_string(json_array_at(value, i)), quote);
+    json_array_add(command,
+                   json_string_create_nocopy(xasprintf("%s=%s", key, value)));
+}
 
-        put_word(ds, i ? "," : "", item);
-        free(item);
+/* Appends "KEY=ITEM,ITEM...", with 'quote' around each item. */
+static void
+put_list(struct json *command, const char *key, const struct json *value,
+         const char *quote)
+{
+    struct ds list = DS_EMPTY_INITIALIZER;
+
+    for (size_t i = 0; i < json_array_size(value); i++) {
+        ds_put_format(&list, "%s%s%s%s", i ? "," : "", quote,
+                      json_string(json_array_at(value, i)), quote);
     }
+    put_setting(command, key, ds_cstr(&list));
+    ds_destroy(&list);
 }
 
 static char *
 describe_port(const struct policy_rule *rule, const struct json *kept,
-              const struct json *stored, struct ds *command)
+              const struct json *stored, struct json *command)
 {
     static const struct {
         const char *key, *noun;
@@ -51,21 +61,20 @@ describe_port(const struct policy_rule *rule, const struct json *kept,
         [POLICY_HOSTS] = { "host", "hosts" },
     };
     const char *key = settings[rule->kind].key;
-    bool is_none = policy_value_is_none(kept);
 
     if (rule->kind == POLICY_GIDS) {
-        put_word(command, "set Port ", rule->name);
-        put_setting(command, key, kept, "\"");
+        PUT_WORDS(command, "set", "Port", rule->name);
+        put_list(command, key, kept, "\"");
+    } else if (policy_value_is_none(kept)) {
+        PUT_WORDS(command, "port-unset", rule->bridge, rule->name, key);
     } else {
-        put_word(command, is_none ? "port-unset "
-                 : json_array_size(stored) ? "port-set "
-                 : "--may-exist port-add ", rule->bridge);
-        put_word(command, " ", rule->name);
-        if (is_none) {
-            put_word(command, " ", key);
+        if (json_array_size(stored)) {
+            PUT_WORDS(command, "port-set");
         } else {
-            put_setting(command, key, kept, "");
+            PUT_WORDS(command, "--may-exist", "port-add");
         }
+        PUT_WORDS(command, rule->bridge, rule->name);
+        put_list(command, key, kept, "");
     }
     return xasprintf("the %s of port %s on switch %s",
                      settings[rule->kind].noun, rule->name, rule->bridge);
@@ -73,7 +82,7 @@ describe_port(const struct policy_rule *rule, const struct json *kept,
 
 /* Appends the command 'verb' for the hosts in 'these' but not in 'those'. */
 static void
-put_hosts(struct ds *command, const char *verb, const char *bridge,
+put_hosts(struct json *command, const char *verb, const char *bridge,
           const struct json *these, const struct json *those)
 {
     size_t n = 0;
@@ -81,19 +90,22 @@ put_hosts(struct ds *command, const char *verb, const char *bridge,
     for (size_t i = 0; i < json_array_size(these); i++) {
         const char *host = json_string(json_array_at(these, i));
 
-        if (!policy_value_has(those, host)) {
-            if (!n++) {
-                put_word(command, command->length ? " -- " : "", verb);
-                put_word(command, " ", bridge);
-            }
-            put_word(command, " ", host);
+        if (policy_value_has(those, host)) {
+            continue;
         }
+        if (!n++) {
+            if (json_array_size(command)) {
+                PUT_WORDS(command, "--");
+            }
+            PUT_WORDS(command, verb, bridge);
+        }
+        PUT_WORDS(command, host);
     }
 }
 
 static char *
 describe_native(const struct policy_rule *rule, const struct json *kept,
-                const struct json *stored, struct ds *command)
+                const struct json *stored, struct json *command)
 {
     struct policy_native native;
     bool is_admitted = policy_rule_get_native(rule, kept, &native);
@@ -101,20 +113,24 @@ describe_native(const struct policy_rule *rule, const struct json *kept,
     if (!is_admitted && !policy_rule_get_native(rule, stored, &native)) {
         return xasprintf("a wrong native endpoint of switch %s", rule->bridge);
     }
-    put_word(command, is_admitted ? "--may-exist native-add " : "native-del ",
-             rule->bridge);
-    ds_put_format(command, " %s %u", native.address, native.vlan);
+
+    char *vlan = xasprintf("%u", native.vlan);
     if (is_admitted) {
         bool exists = json_array_size(stored);
 
-        put_word(command, " protocol=", native.protocol);
+        PUT_WORDS(command, "--may-exist", "native-add", rule->bridge,
+                  native.address, vlan);
+        put_setting(command, "protocol", native.protocol);
         if (exists || native.has_wire_vlan) {
-            put_word(command, " wire-vlan=", native.wire_vlan);
+            put_setting(command, "wire-vlan", native.wire_vlan);
         }
         if (exists || native.description[0]) {
-            put_word(command, " description=", native.description);
+            put_setting(command, "description", native.description);
         }
+    } else {
+        PUT_WORDS(command, "native-del", rule->bridge, native.address, vlan);
     }
+    free(vlan);
     return xasprintf("the %snative endpoint %s on switch %s, VLAN %u",
                      is_admitted ? "" : "deletion of the ", native.address,
                      rule->bridge, native.vlan);
@@ -126,23 +142,26 @@ void
 policy_text_report(const struct policy_rule *rule, const struct json *kept,
                    const struct json *stored, struct smap *report)
 {
-    struct ds command = DS_EMPTY_INITIALIZER;
+    struct json *command = json_array_create_empty();
     char *subject = NULL;
 
     if (rule->kind == POLICY_NATIVE) {
-        subject = describe_native(rule, kept, stored, &command);
+        subject = describe_native(rule, kept, stored, command);
     } else if (rule->kind == POLICY_MEMBERS) {
-        put_hosts(&command, "switch-add-host", rule->bridge, kept, stored);
-        put_hosts(&command, "switch-del-host", rule->bridge, stored, kept);
+        put_hosts(command, "switch-add-host", rule->bridge, kept, stored);
+        put_hosts(command, "switch-del-host", rule->bridge, stored, kept);
         subject = xasprintf("the hosts of switch %s", rule->bridge);
     } else if (rule->kind == POLICY_PATH) {
-        put_word(&command, "switch-set ", rule->bridge);
-        put_setting(&command, "path", kept, "");
+        PUT_WORDS(command, "switch-set", rule->bridge);
+        put_list(command, "path", kept, "");
         subject = xasprintf("the path of switch %s", rule->bridge);
     } else {
-        subject = describe_port(rule, kept, stored, &command);
+        subject = describe_port(rule, kept, stored, command);
     }
-    smap_replace(report, subject, ds_cstr(&command));
+
+    char *text = json_to_string(command, 0);
+    smap_replace(report, subject, text);
+    free(text);
     free(subject);
-    ds_destroy(&command);
+    json_destroy(command);
 }
