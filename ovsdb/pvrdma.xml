@@ -27,7 +27,8 @@
     table="Native_Endpoint"/> are logical: they say what should be, and
     survive a port's move.  <ref table="Port_Binding"/>, <ref
     table="Port_Gid"/>, <ref table="Host"/>, <ref table="Host_Private"/>, <ref
-    table="Uplink"/>, <ref table="Translation"/>, <ref table="Live_Path"/> and
+    table="Uplink"/>, <ref table="Translation"/>, <ref table="Live_Path"/>,
+    <ref table="Live_Connection"/> and
     <ref table="Gateway_Path"/> are physical: each row
     belongs to the host that it names, which alone writes it.  Physical rows
     refer to others by name, not by UUID, so that a host may write its rows
@@ -534,6 +535,17 @@
       an operator, and its value is a JSON array with the arguments of
       <code>pvrdma-ctl</code> that adopt it.  The agent lists the first 32.
     </column>
+    <column name="connections">
+      The host's connections at the time of the last question.
+    </column>
+    <column name="connections_state">
+      <code>pvrdma-ctl</code> writes <code>asked</code>, and the agent then
+      renews <ref column="connections"/>.  The agent answers
+      <code>partial</code> while it is resuming, or if it has more than 4,096
+      rows to write, and otherwise <code>complete</code>.  After about a minute
+      it drops the rows, and writes <code>partial</code>.  An agent of release
+      0.9.0 leaves the column empty.
+    </column>
   </table>
 
   <table name="Uplink" title="An HCA that a host gives to a switch">
@@ -606,6 +618,49 @@
     </column>
     <column name="peer">The other one.</column>
     <column name="path">How they reach each other.</column>
+  </table>
+
+  <table name="Live_Connection" title="A connection that a change could end">
+    An agent writes these rows when <code>pvrdma-ctl</code> is about to judge a
+    change, and does not keep them up to date.  QPs that are equal in all
+    columns share a row.  Agents read none of this.
+
+    <column name="host">Name of the host that has written the row.</column>
+    <column name="switch">Name of the <ref table="Switch"/>.</column>
+    <column name="port">Name of the <ref table="Port"/>.</column>
+    <column name="kind">
+      <code>qp</code>: a connected QP.  <code>datagrams</code>: a destination
+      of a UD QP.  <code>multicast</code>: a member of a group that the port
+      sends to.  <code>channel</code>: a port of another host that may send
+      datagrams to this one.  <code>nvme</code>: a queue that a gateway of this
+      host carries for the port, which may be on another host.
+      <code>vm</code>: the port's VM runs, with or without connections.
+    </column>
+    <column name="gid">
+      The port's address that is in use, or for <code>nvme</code> the uplink's.
+      Empty for <code>multicast</code>, <code>channel</code> and
+      <code>vm</code>.
+    </column>
+    <column name="peer">
+      Name of the other <ref table="Port"/>.  Empty for a native endpoint.
+    </column>
+    <column name="peer_gid">
+      The peer's address that is in use.  Empty if <ref column="gid"/> is.
+    </column>
+    <column name="uplink">
+      Name of the adapter's uplink that leads to the native endpoint.  Empty on
+      path <code>roce</code>, and between ports.
+    </column>
+    <column name="wire_vlan">
+      For <code>nvme</code>: the VLAN of <ref column="gid"/>.
+    </column>
+    <column name="trusted">
+      For <code>vm</code>: true if the device runs as the VMs' user.
+    </column>
+    <column name="lacks_adapter">
+      True if the peer is on another host, and no adapter is known to be able
+      to carry the connection.
+    </column>
   </table>
 
   <table name="Gateway_Path" title="An NVMe path of a VM that has moved">

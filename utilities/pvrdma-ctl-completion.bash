@@ -50,7 +50,7 @@ _pvrdma_ctl_argument() {
         _pvrdma_ctl_say Global Switch Port Port_Binding Port_Gid Host \
             Host_Private Uplink Translation Live_Path Gateway_Path \
             Native_Endpoint Connection SSL RBAC_Role RBAC_Permission \
-            Port_Group Uplink_Definition ;;
+            Port_Group Uplink_Definition Live_Connection ;;
     RECORD) _pvrdma_ctl_names "$2" name ;;
     esac
 }

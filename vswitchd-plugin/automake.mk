@@ -387,6 +387,8 @@ libpvrdma_agent_a_SOURCES = \
 	vswitchd-plugin/agent/report/gateway-report.h \
 	vswitchd-plugin/agent/report/health.c \
 	vswitchd-plugin/agent/report/health.h \
+	vswitchd-plugin/agent/report/live-connections.c \
+	vswitchd-plugin/agent/report/live-connections.h \
 	vswitchd-plugin/agent/report/live-paths.c \
 	vswitchd-plugin/agent/report/live-paths.h \
 	vswitchd-plugin/agent/report/memory-report.c \

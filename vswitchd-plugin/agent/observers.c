@@ -25,6 +25,7 @@
 #include "agent/port/gid-sharers.h"
 #include "agent/port/registry.h"
 #include "agent/port/session.h"
+#include "agent/report/live-connections.h"
 #include "agent/report/live-paths.h"
 #include "agent/report/ports-in-use.h"
 #include "agent/report/qp-failures.h"
@@ -165,6 +166,7 @@ rows_sync(struct ovsdb_idl *idl, struct ovsdb_idl_txn *txn, const char *host)
 {
     translations_sync(idl, txn, host);
     live_paths_sync(idl, txn, host);
+    live_connections_sync(idl, txn, host);
     gateway_rows_sync(idl, txn, host);
     ports_in_use_sync(idl, host);
 }

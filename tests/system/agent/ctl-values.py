@@ -153,9 +153,10 @@ def every_column():
     names = {'Switch': 's', 'Host': 'h', 'Port_Group': 'g',
              'Uplink_Definition': 'd'}
     for table, schema in client('get-schema', 'Pvrdma')['tables'].items():
-        if schema.get('isRoot') and 'uuid' not in str(schema):
+        if schema.get('isRoot') and table not in ('Global', 'RBAC_Role'):
             row = {name: sample(name, column['type'])
-                   for name, column in schema['columns'].items()}
+                   for name, column in schema['columns'].items()
+                   if 'uuid' not in str(column)}
             if table in names:
                 row['name'] = names[table]
             assert 'error' not in str(client('transact', json.dumps(

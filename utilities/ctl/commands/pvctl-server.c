@@ -42,12 +42,14 @@ static const struct permission {
       { "hostname", "encap_ip", "encap_port", "instance", "version",
         "features" } },
     { "Host_Private", "host",
-      { "alive_at", "cfg", "ports_in_use", "resuming", "kept" } },
+      { "alive_at", "cfg", "ports_in_use", "resuming", "connections",
+        "connections_state", "kept" } },
     { "Uplink", "host",
       { "name", "gid", "link_layer", "mtu", "state", "priority",
         "options" } },
     { "Translation", "host", { "physical_id" } },
     { "Live_Path", "host", { NULL } },
+    { "Live_Connection", "host", { NULL } },
     { "Gateway_Path", "host", { NULL } },
 };
 

@@ -453,3 +453,12 @@ mcast_count(const struct session *s, const uint8_t mgid[16])
 
     return r ? r->n_channels : 0;
 }
+
+/* Returns the ids of the mcast_count() channels to those members. */
+const uint32_t *
+mcast_get_channels(const struct session *s, const uint8_t mgid[16])
+{
+    const struct mcast_role *r = find_role(s, mgid);
+
+    return r ? r->channels : NULL;
+}

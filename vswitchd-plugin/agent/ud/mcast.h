@@ -44,5 +44,7 @@ void mcast_recheck(void);
 void mcast_update_sender(const struct session *, const uint8_t mgid[16]);
 struct session **mcast_get_members(const uint8_t mgid[16], size_t *n);
 size_t mcast_count(const struct session *, const uint8_t mgid[16]);
+const uint32_t *mcast_get_channels(const struct session *,
+                                   const uint8_t mgid[16]);
 
 #endif /* agent/ud/mcast.h */
