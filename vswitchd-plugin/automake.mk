@@ -52,6 +52,8 @@ libpvrdma_settings_la_SOURCES = \
 	vswitchd-plugin/common/host-verdict.c \
 	vswitchd-plugin/common/host-verdict.h \
 	vswitchd-plugin/common/ovs-compat.h \
+	vswitchd-plugin/common/nqn-owners.c \
+	vswitchd-plugin/common/nqn-owners.h \
 	vswitchd-plugin/common/nqn.c \
 	vswitchd-plugin/common/nqn.h \
 	vswitchd-plugin/common/peer-list.c \

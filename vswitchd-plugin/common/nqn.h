@@ -11,7 +11,7 @@
  * no blanks around it and is in lower case.  Each byte that a shell or a list
  * would act on is %XX there.  A list has clean forms, with commas between.
  *
- * Place: options:host-nqn, and agent/cluster/host-nqns.c.
+ * Place: options:host-nqn, and nqn-owners.c.
  *
  * Thread-safety: pure functions. */
 

@@ -15,6 +15,7 @@
 #include "agent/port/port.h"
 #include "agent/util/scope.h"
 #include "common/definition.h"
+#include "common/nqn-owners.h"
 #include "common/nqn.h"
 #include "dirs.h"
 #include "openvswitch/dynamic-string.h"
@@ -28,87 +29,29 @@
  * keeps so many: its first, and the latest. */
 #define MAX_USED 16
 
-/* Keys of Host:features.  SWITCH/PORT follows the last two, and the port's id
- * is the first item of the last.  The order is that of their rights. */
-enum right { DECLARED, HOSTS, USED, N_RIGHTS };
-static const char *const prefixes[N_RIGHTS] = {
-    [DECLARED] = "host-nqns/", [HOSTS] = "host-nqn", [USED] = "used-nqns/",
-};
-
-/* By host, a shash of what its row says: an array of N_RIGHTS ssets of owners,
- * for each NQN in its clean form. */
+/* By host, the table of the claims in its row. */
 static struct shash hosts = SHASH_INITIALIZER(&hosts);
 
 void
 host_nqns_forget(const struct scope *scope)
 {
-    const struct shash_node *node = NULL;
     struct shash_node *host = NULL;
 
     SELECTION_FOR_EACH (host, scope_select(scope, &scope->hosts, &hosts)) {
-        struct shash *owners = host->data;
-
-        SHASH_FOR_EACH (node, owners) {
-            for (int i = 0; i < N_RIGHTS; i++) {
-                sset_destroy(&((struct sset *) node->data)[i]);
-            }
-        }
-        shash_destroy_free_data(owners);
-        free(owners);
+        nqn_table_uninit(host->data);
+        free(host->data);
         shash_delete(&hosts, host);
     }
 }
 
 static void
-add_owner(struct shash *owners, const char *list, enum right right,
-          const char *owner)
-{
-    const char *nqn = NULL;
-    struct sset nqns;
-
-    sset_from_delimited_string(&nqns, list, ",");
-    SSET_FOR_EACH (nqn, &nqns) {
-        struct sset *sets = shash_find_data(owners, nqn);
-
-        if (!sets) {
-            sets = xmalloc(N_RIGHTS * sizeof *sets);
-            for (int i = 0; i < N_RIGHTS; i++) {
-                sset_init(&sets[i]);
-            }
-            shash_add(owners, nqn, sets);
-        }
-        sset_add(&sets[right], owner);
-    }
-    sset_destroy(&nqns);
-}
-
-static const char *
-skip(const char *key, enum right right)
-{
-    size_t n = strlen(prefixes[right]);
-
-    return strncmp(key, prefixes[right], n) ? NULL : key + n;
-}
-
-static void
 read_host(const struct pvrec_host *host)
 {
-    struct shash *owners = xmalloc(sizeof *owners);
-    const struct smap_node *node = NULL;
+    struct shash *table = xmalloc(sizeof *table);
 
-    shash_init(owners);
-    shash_add(&hosts, host->name, owners);
-    SMAP_FOR_EACH (node, &host->features) {
-        if (skip(node->key, DECLARED)) {
-            add_owner(owners, node->value, DECLARED,
-                      skip(node->key, DECLARED));
-        } else if (skip(node->key, USED)) {
-            add_owner(owners, node->value + strcspn(node->value, ","), USED,
-                      skip(node->key, USED));
-        } else if (!strcmp(node->key, prefixes[HOSTS])) {
-            add_owner(owners, node->value, HOSTS, host->name);
-        }
-    }
+    shash_init(table);
+    shash_add(&hosts, host->name, table);
+    nqn_table_read(table, host->name, &host->features);
 }
 
 /* Reads the hosts in 'scope' anew. */
@@ -162,24 +105,16 @@ put_declared(struct ds *list, const struct port *port)
     const struct logical_port *lp = logical_port_lookup(port->bridge,
                                                         port->name);
 
-    if (port->options.host_nqns) {
-        ds_put_cstr(list, port->options.host_nqns);
-    }
-    if (lp && lp->domain) {
-        char *nqn = xasprintf(NQN_UUID_PREFIX "%s", lp->domain);
-
-        nqn_put(list, nqn);
-        free(nqn);
-    }
+    nqn_put_declared(list, port->options.host_nqns, lp ? lp->domain : NULL);
 }
 
 /* Returns true if the port has any. */
 static bool
 add_port(struct port *port, const struct smap *old, struct smap *features)
 {
-    char *declared = xasprintf("%s%s/%s", prefixes[DECLARED], port->bridge,
-                               port->name);
-    char *used = xasprintf("%s%s/%s", prefixes[USED], port->bridge,
+    char *declared = xasprintf("%s%s/%s", nqn_right_keys[NQN_DECLARED],
+                               port->bridge, port->name);
+    char *used = xasprintf("%s%s/%s", nqn_right_keys[NQN_USED], port->bridge,
                            port->name);
     char *id = xasprintf(DEFINITION_ID_FMT ",", port->port_id);
     const char *was = smap_get_def(old, used, "");
@@ -219,7 +154,7 @@ host_nqns_add_features(const struct cluster_source *source,
 
     put_hosts(&list);
     if (list.length) {
-        smap_add(features, prefixes[HOSTS], ds_cstr(&list));
+        smap_add(features, nqn_right_keys[NQN_OF_HOST], ds_cstr(&list));
     }
     ds_destroy(&list);
     scope_add(&with_nqns, changed);
@@ -237,7 +172,7 @@ host_nqns_add_features(const struct cluster_source *source,
 
 /* Adds this host's owners of 'nqn', which the database may have yet to get. */
 static void
-add_own(const struct hmap *ports, const char *nqn, struct sset sets[N_RIGHTS])
+add_own(const struct hmap *ports, const char *nqn, struct nqn_claims *claims)
 {
     struct ds list = DS_EMPTY_INITIALIZER;
     const struct port *port = NULL;
@@ -246,36 +181,14 @@ add_own(const struct hmap *ports, const char *nqn, struct sset sets[N_RIGHTS])
         ds_clear(&list);
         put_declared(&list, port);
 
-        enum right right = nqn_find(ds_cstr(&list), nqn) ? DECLARED : USED;
-        if (right == DECLARED || nqn_find(port->host_nqns, nqn)) {
-            sset_add_and_free(&sets[right], xasprintf("%s/%s", port->bridge,
-                                                      port->name));
+        bool declares = nqn_find(ds_cstr(&list), nqn);
+        if (declares || nqn_find(port->host_nqns, nqn)) {
+            sset_add_and_free(
+                &claims->by_right[declares ? NQN_DECLARED : NQN_USED],
+                xasprintf("%s/%s", port->bridge, port->name));
         }
     }
     ds_destroy(&list);
-}
-
-/* Two hosts can each let a VM begin to use an NQN.  All agents then take the
- * port that sorts first for its owner. */
-static char *
-judge(const struct sset sets[N_RIGHTS], const char *asker, const char *nqn)
-{
-    enum right right = !sset_is_empty(&sets[DECLARED]) ? DECLARED
-                       : !sset_is_empty(&sets[HOSTS]) ? HOSTS : USED;
-
-    if (sset_is_empty(&sets[right])
-        || (right == DECLARED && sset_contains(&sets[right], asker))) {
-        return NULL;
-    }
-
-    const char **sorted = sset_sort(&sets[right]);
-    char *refusal = right == USED && !strcmp(sorted[0], asker) ? NULL
-                    : xasprintf("the host NQN belongs to %s %s; give the "
-                                "guest its own, or both ports host-nqn=%s",
-                                right == HOSTS ? "host" : "port", sorted[0],
-                                nqn);
-    free((void *) sorted);
-    return refusal;
 }
 
 /* Returns NULL if the VM of 'port' may name 'nqn', else a malloc()ed sentence.
@@ -286,29 +199,30 @@ host_nqns_check(const struct hmap *ports, const char *bridge, const char *port,
 {
     char *clean = nqn_clean(nqn), *asker = xasprintf("%s/%s", bridge, port);
     const struct shash_node *host = NULL;
-    struct sset sets[N_RIGHTS];
+    struct nqn_claims claims;
 
-    for (int i = 0; i < N_RIGHTS; i++) {
-        sset_init(&sets[i]);
-    }
+    nqn_claims_init(&claims);
     SHASH_FOR_EACH (host, &hosts) {
-        const struct sset *known = shash_find_data(host->data, clean);
+        const struct nqn_claims *known = shash_find_data(host->data, clean);
         const char *owner = NULL;
 
-        for (int i = 0; known && i < N_RIGHTS; i++) {
-            SSET_FOR_EACH (owner, &known[i]) {
-                sset_add(&sets[i], owner);
+        for (int i = 0; known && i < N_NQN_RIGHTS; i++) {
+            SSET_FOR_EACH (owner, &known->by_right[i]) {
+                sset_add(&claims.by_right[i], owner);
             }
         }
     }
     if (clean[0]) {
-        add_own(ports, clean, sets);
+        add_own(ports, clean, &claims);
     }
 
-    char *refusal = judge(sets, asker, clean);
-    for (int i = 0; i < N_RIGHTS; i++) {
-        sset_destroy(&sets[i]);
-    }
+    const char *rival = nqn_claims_find_rival(&claims, asker);
+    char *refusal = !rival ? NULL : xasprintf(
+        "the host NQN belongs to %s %s; give the guest its own, or both ports "
+        "host-nqn=%s", nqn_claims_get_right(&claims) == NQN_OF_HOST ? "host"
+                                                                    : "port",
+        rival, clean);
+    nqn_claims_uninit(&claims);
     free(asker);
     free(clean);
     return refusal;

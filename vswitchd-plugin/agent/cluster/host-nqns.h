@@ -7,13 +7,7 @@
 /* The owners of host NQNs.
  * ========================
  *
- * An array sees all VMs of a host at one address, and tells them apart by the
- * NQN that each guest names itself.  So an NQN has an owner, which is the
- * first of these:
- *
- *     1. each port that declares it, by options:host-nqn or by its domain;
- *     2. a host that has it;
- *     3. the port whose VM has used it.
+ * common/nqn-owners.h has the rule.
  *
  * Ownership ends with the port.  It is in Host:features, which each agent
  * reads for all switches.
