@@ -138,6 +138,7 @@ utilities_pvrdma_ctl_CPPFLAGS = $(AGENT_CPPFLAGS) -I$(srcdir)/utilities \
 	-DPVRDMA_PKGDATADIR='"$(pkgdatadir)"'
 utilities_pvrdma_ctl_SOURCES = \
 	lib/base/selinux.c \
+	lib/wire/port-msg.c \
 	utilities/ctl/attach/attach.c \
 	utilities/ctl/attach/attach.h \
 	utilities/ctl/base/deadline.c \
@@ -235,11 +236,16 @@ utilities_pvrdma_ctl_SOURCES = \
 	utilities/ctl/guard/access.c \
 	utilities/ctl/guard/change.c \
 	utilities/ctl/guard/change.h \
+	utilities/ctl/guard/connections.c \
+	utilities/ctl/guard/connections.h \
 	utilities/ctl/guard/dhcp.c \
+	utilities/ctl/guard/forecast.c \
+	utilities/ctl/guard/forecast.h \
 	utilities/ctl/guard/gateways.c \
 	utilities/ctl/guard/guard.c \
 	utilities/ctl/guard/guard.h \
 	utilities/ctl/guard/hosts.c \
+	utilities/ctl/guard/nqns.c \
 	utilities/ctl/guard/older-agents.c \
 	utilities/ctl/guard/references.c \
 	utilities/ctl/guard/snapshot.c \
@@ -257,7 +263,12 @@ utilities_pvrdma_ctl_SOURCES = \
 	utilities/run/front-end.c \
 	utilities/run/front-end.h \
 	vswitchd-plugin/agent/cluster/claims.c \
-	vswitchd-plugin/agent/cluster/claims.h
+	vswitchd-plugin/agent/cluster/claims.h \
+	vswitchd-plugin/agent/config/identity.c \
+	vswitchd-plugin/agent/path/array-sources.c \
+	vswitchd-plugin/agent/path/path-rules.c \
+	vswitchd-plugin/agent/path/path-view.c \
+	vswitchd-plugin/agent/path/path.c
 utilities_pvrdma_ctl_LDFLAGS = $(AM_LDFLAGS) $(WRAP_SINKS) $(WRAP_CONNECT)
 utilities_pvrdma_ctl_LDADD = libpvrdma-idl.la libpvrdma-settings.la \
 	libpvrdma-vfio-user.la \

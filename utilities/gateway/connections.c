@@ -457,6 +457,9 @@ run_hosts(void)
     }
     if (next) {
         memcpy(status.nqn, next, sizeof status.nqn);
+    } else {
+        /* The agent would give it to a later port of the same name. */
+        memset(status.nqn, 0, sizeof status.nqn);
     }
 }
 

@@ -8,10 +8,14 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/port-options.h"
 #include "common/uplink-options.h"
 #include "common/value.h"
 #include "smap.h"
 #include "util.h"
+
+/* The first hardware version with RoCE v2. */
+#define MIN_HW_VERSION 14
 
 #define MIN_MTU 576
 #define MAX_MTU 16000
@@ -119,4 +123,23 @@ roce_options_check_definition(const char *uplink,
                               uplink, type);
     smap_destroy(&options);
     return error;
+}
+
+/* Returns the option that keeps a port from having a tap, or NULL. */
+const char *
+roce_options_check_port(const struct port_options *options)
+{
+    if (options->companion) {
+        return "its tap and its companion would have one MAC; remove "
+               "options:companion, start the VM without --tap, and give it "
+               "another NIC for ordinary traffic";
+    }
+    if (options->trust_none) {
+        return "options:trust=none withholds the tap; remove that option";
+    }
+    if (options->rocev1 || options->hw_version < MIN_HW_VERSION) {
+        return "its GIDs are for RoCE v1; set options:protocol=rocev2 and an "
+               "options:hw-version of 14 or more";
+    }
+    return NULL;
 }

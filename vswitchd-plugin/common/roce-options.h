@@ -16,6 +16,7 @@
 
 #include <stdint.h>
 
+struct port_options;
 struct smap;
 
 #define ROCE_TYPE "roce"
@@ -38,5 +39,6 @@ char *roce_options_parse(const char *uplink, const struct smap *,
 bool roce_options_are_defined(const struct smap *definition);
 char *roce_options_check_definition(const char *uplink,
                                     const struct smap *definition);
+const char *roce_options_check_port(const struct port_options *);
 
 #endif /* common/roce-options.h */

@@ -4,6 +4,7 @@
 
 usage: ctl-guard.py TEST
 """
+import re
 import sys
 import time
 from concurrent.futures import ThreadPoolExecutor
@@ -39,6 +40,53 @@ def references():
     refused('destroy Port a', 'take it off that list too')
     warned('port-del s a')
     warned('port-set s c max-qp=5')
+
+
+def copies():
+    """The id and the domain of a port stand for one VM."""
+    key = 'external-ids:pvrdma-domain'
+    uuid = 'abcdef01-0000-4000-8000-000000000000'
+    ctl(f'set Port a external_ids:pvrdma-domain={uuid}')
+    whole = ctl('export')
+    line = re.search(r' *port a .*\n', whole)[0]
+    same_id = re.search(r'external-ids:definition-id=\S+', line)[0]
+    for copy, cause in (
+            (f'port e {key}={uuid.upper()}', 'same pvrdma-domain'),
+            (f'switch t\nport e {key}={uuid}', 'same pvrdma-domain'),
+            (f'port e {key}=1\nport f {key}=1', 'same pvrdma-domain'),
+            (f'port e {same_id}', 'same definition-id')):
+        refused('--end-traffic apply -', cause, 'line ', data=whole + copy)
+
+    # A line without the keys keeps them, also if it has another change.
+    bare = re.sub(r' external-ids:\S+', '', whole)
+    assert not ctl('apply -', data=bare) and ctl('export') == whole
+    warned('apply -', data=bare.replace('port a ', 'port a max-qp=9 '))
+    assert uuid in ctl('export') and same_id in ctl('export')
+    warned('apply -', data=whole.replace(f' {key}={uuid}', '').replace(
+        same_id, 'external-ids:definition-id=1'))
+    assert key not in ctl('export')
+
+    # What an earlier release has let in can be restored.
+    ctl('switch-del s')
+    warned('apply -', 'same pvrdma-domain', data=f'{whole}port e {key}={uuid}')
+    warned('apply -', data=ctl('export').replace(' ip=', ' max-qp=9 ip='))
+
+
+def nqns():
+    nqn = 'nqn.2027-01.example:a'
+    ctl(f'create Host name=h1 features:port-ids=true features:host-nqn=nqn.h1 '
+        f'\'features:"used-nqns/s/a"="1,{nqn}"\'')
+    for words in f'port-set s b host-nqn={nqn}', \
+            f'portgroup-set s other host-nqn={nqn.upper()}':
+        refused(words, 'takes a host NQN from port a of', '--end-traffic')
+    warned(f'port-set s d host-nqn={nqn}')      # No host has that port.
+    refused('port-set s d host=h1', 'takes a host NQN from port a of')
+    warned('--dry-run port-del s a -- port-set s d host=h1')
+    warned('--dry-run port-set s c host-nqn=nqn.h1', 'widens', 'of host h1')
+    warned('port-set s c host-nqn=nqn.c')
+    warned('port-unset s c host-nqn', 'no longer owns the host NQN nqn.c')
+    warned(f'portgroup-set s g host-nqn={nqn}', 'widens the access of port b')
+    refused('port-set s b host-nqn=nqn.b', 'takes a host NQN from port b of')
 
 
 def older_agents():
@@ -112,19 +160,59 @@ def bind(port, host, *columns):
         'vlan=20', 'up=true', 'ids=namespace', *columns)
 
 
+def gid(address):
+    return f'\'"::ffff:{address}"\''
+
+
+def report(host, ports, *connections):
+    """Writes rows as an agent that has been asked writes them."""
+    ctl(f'create Host name={host} features:keeps-ports=true '
+        'features:ports-in-use=true features:peer-groups=true'
+        + ''.join(f' -- --id=@{n} create Live_Connection host={host} switch=s '
+                  f'kind=qp {columns}'
+                  for n, columns in enumerate(connections))
+        + f' -- create Host_Private host={host} ports_in_use={ports} '
+        f'alive_at={int(time.time() + 3600) * 1000} '
+        'connections_state=complete connections='
+        + ','.join(f'@{n}' for n in range(len(connections))))
+
+
+def doubts():
+    """Without a report, each connection counts that a port can have."""
+    warned('--dry-run port-set s n peers=10.0.0.9')
+    refused('uplink-set s h1 d port=2', 'may end the traffic of port n of',
+            'the new uplink may not be up')
+    refused('port-set s b companion=tap mac=02:00:00:00:00:02',
+            'may end the traffic of ports a, b of', "the network's rules")
+    for state, cause in (('[]', 'too old'), ('partial', 'just restarted'),
+                         ('asked', 'has not answered')):
+        ctl(f'set Host_Private h1 connections_state={state}')
+        refused('port-set s n peers=10.0.0.9', 'may end the traffic of ports '
+                'm, n of', 'not known, since host h1', cause)
+        refused('port-set s b mac=02:00:00:00:00:02 -- port-set s a peers=n,m',
+                'ends the traffic of ports a, b of')
+        for words in ('port-set s n max-qp=9', 'port-set s c peers=nobody',
+                      'port-set s a ip=10.0.0.1,10.0.0.7'):
+            warned('--dry-run ' + words)
+    ctl('set Host_Private h1 connections_state=complete')
+
+
 def traffic():
-    """The rows are written as agents write them."""
-    for host, ports in ('h1', 'a,n,m'), ('h2', 'b'):
-        ctl(f'create Host name={host} features:keeps-ports=true '
-            'features:ports-in-use=true features:peer-groups=true -- create '
-            f'Host_Private host={host} ports_in_use={ports} '
-            f'alive_at={int(time.time() + 3600) * 1000}')
-    ctl('port-add s n host=h1 vlan=20 ids=native -- port-add s m -- create '
-        'Live_Path switch=s host=h1 port=a peer=b path=tcp -- create Port_Gid '
-        'switch=s port=m host=h1 vlan=20 gid=\'"fd00::1"\' type=rocev2')
+    a, b, m = gid('10.0.0.1'), gid('10.0.0.2'), '\'"fd00::1"\''
+    ctl('port-add s n host=h1 vlan=20 ids=native hca=trusted ip=10.0.0.4 -- '
+        'port-add s m -- create Uplink host=h1 switch=s name=d device=d '
+        'port=1 link_layer=ethernet state=up')
+    report('h1', 'a,n,m', f'port=a gid={a} peer=b peer_gid={b}',
+           f'port=m gid={m} peer=m peer_gid={m}',
+           f'port=n gid={gid("10.0.0.4")} peer_gid={gid("10.0.0.9")} uplink=d')
+    report('h2', 'b', f'port=b gid={b} peer=a peer_gid={a}')
+    for port, host, address in ('a', 'h1', a), ('b', 'h2', b), ('m', 'h1', m):
+        ctl(f'create Port_Gid switch=s port={port} host={host} vlan=20 '
+            f'gid={address} type=rocev2')
     for port, host in ('a', 'h1'), ('b', 'h2'), ('c', 'h1'):
         bind(port, host, 'options:defined=true')
-    bind('n', 'h1', 'options:defined=true', 'ids=native')
+    bind('n', 'h1', 'options:defined=true', 'options:hca=trusted',
+         'ids=native')
     bind('m', 'h1')
     bind('m', 'h2', 'claim=later', 'up=false')
     refused('port-set s c ip=fd00::1', 'both have the address')
@@ -133,7 +221,7 @@ def traffic():
         ('--force switch-del s', 'ports a, b, n'), ('port-del s b', 'port b'),
         ('switch-del-host s h2', 'port b'), ('destroy Port b', 'port b'),
         ('port-set s a host=h2', 'port a'), ('port-unset s a host', 'port a'),
-        ('set Port b name=z', 'port b'), ('port-unset s b ip', 'port b'),
+        ('set Port b name=z', 'port b'), ('port-unset s b ip', 'ports a, b'),
         ('port-set s a vlan=5', 'ports a, b'), ('host-drain h1', 'port m'),
         ('port-set s a peers=nobody', 'ports a, b'),
         ('port-set s b portgroup=other', 'ports a, b'),
@@ -148,7 +236,9 @@ def traffic():
     ctl('remove Switch s options pvrdma-protect-traffic')
     for words, ports in ending:
         refused(words, f'traffic of {ports} of', '--end-traffic')
+    doubts()
     for words in ('port-del s c', 'portgroup-set s g vlan=21 path=tcp',
+                  'port-set s n peers=10.0.0.9', 'port-set s m peers=m',
                   'port-set s a peers=b', 'port-set s b host=h22',
                   'port-set s b ip=10.0.0.2,10.0.0.3'):
         ctl(words)

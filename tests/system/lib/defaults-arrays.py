@@ -5,11 +5,12 @@
 usage: defaults-arrays.py TEST...
 """
 import sys
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import nvme_array
-from commands import on, vsctl, wait_for
-from far import restart
+from commands import ctl, on, stopped, vsctl, wait_for
+from far import pid_of, restart
 from tenants import (Tenant, add_by_hand, change, define, doctor, refuses,
                      run_each, stack, state)
 
@@ -42,12 +43,19 @@ def test_used():
     want_refusal(near, 'nqn.db', 'port dvs0/db')
     want_refusal(far, 'NQN.Db', 'port dvs0/db')
     far.write(ARRAY, 'host=nqn.far')
+    refuses('takes a host NQN from port db',
+            'port-set dvs0 far host-nqn=nqn.db')
 
     owner.end()
     restart('h1', 'ovs-pvrdmad')
     want_refusal(near, 'nqn.db', 'port dvs0/db')
     change('--end-traffic port-del dvs0 db')
     near.write(ARRAY, 'host=nqn.db')
+
+    # The gateway of a deleted port lasts for a moment, and remembers the NQN.
+    change('--end-traffic port-del dvs0 near')
+    change('port-add dvs0 near host=h1 vlan=20')
+    far.write(ARRAY, 'host=nqn.db')
 
 
 def test_declared():
@@ -97,6 +105,17 @@ def test_protected():
                  'port-del dvs0 db', 'switch-del-host dvs0 h1',
                  'switch-del dvs0'):
         refuses('give --end-traffic', line)
+    for line in (f'native-del dvs0 {nvme_array.PATHS[1]}',
+                 f'port-set dvs0 db peers={ARRAY}', 'uplink-del dvs0 h1 fake1',
+                 'port-set dvs0 db ip=10.0.0.1,10.0.0.2',
+                 'port-set dvs0 db ip=10.0.0.1 host=h1,h2'):
+        change(line)
+    with ThreadPoolExecutor() as pool:      # Their questions overlap.
+        list(pool.map(ctl, [f'port-set dvs0 db peers={ARRAY},192.0.2.{n}'
+                            for n in range(100, 120)]))
+    with stopped(pid_of('h1', 'ovs-pvrdmad')):
+        refuses('since host h1 has not answered',
+                'port-set dvs0 db peers=nobody')
     guest.end_io()
     change('--end-traffic switch-del dvs0')
     wait_for('the end', lambda: not state('h1', 'db'))

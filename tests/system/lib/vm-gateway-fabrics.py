@@ -16,7 +16,7 @@ sys.dont_write_bytecode = True
 sys.path.append(str(Path(__file__).resolve().parents[3] / 'utilities'))
 import nvme_array  # noqa: E402
 from commands import (  # noqa: E402
-    appctl, ctl, on, run_tests, stopped, wait_for)
+    appctl, ctl, on, run_tests, stopped, try_ctl, wait_for)
 from ctl import warned  # noqa: E402
 from far import ended, pid_of, restart  # noqa: E402
 from gateway_guest import DISK, MultipathGuest, obstacles  # noqa: E402
@@ -83,7 +83,9 @@ def test_routes():
 
         # Another tenant has an array with that address on the second VLAN.
         guest.start_io()
-        ctl(f'--wait=hosts native-add dvs0 {routed} {VLANS[1]} protocol=nvme')
+        add = f'native-add dvs0 {routed} {VLANS[1]} protocol=nvme'
+        assert '--end-traffic' in try_ctl(add).stderr
+        ctl('--wait=hosts --end-traffic ' + add)
         assert 'uplink fake1' not in guest.trace(routed)
         ctl(f'--wait=hosts --may-exist native-add dvs0 {routed} {VLANS[0]} '
             f'wire-vlan={VLANS[1]} --end-traffic')

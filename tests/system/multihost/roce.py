@@ -14,8 +14,8 @@ from pathlib import Path
 
 import port_client
 import port_messages as pm
-from commands import ctl, on, run_tests, try_ctl, vsctl, wait_for
-from ctl import refused
+from commands import ctl, on, run_tests, vsctl, wait_for
+from ctl import refused, warned
 from far import pid_of, restart, rundir
 from played_vm import IO, Vm, exact
 from roce_wire import (REPLY, REQUEST, Nic, WholeWire, Wire, arp, datagram,
@@ -172,9 +172,8 @@ def test_central():
         assert state()['mtu'] == 4200
         for words in 'uplink-del dvs0 h1 dvs0-roce', \
                 f'native-del dvs0 {ARRAY}':
-            wait_for('the warning', lambda: 'out of reach'
-                     in try_ctl('--dry-run ' + words).stderr)
-        ctl('--end-traffic uplink-del dvs0 h1 dvs0-roce')
+            warned('--dry-run ' + words)        # The VM has no connection.
+        ctl('uplink-del dvs0 h1 dvs0-roce')
         wait_for('the end of the tap', has_no_tap)
         ctl('apply switch')
         has_channel()

@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "agent/report/live-connections.h"
 #include "common/heartbeat.h"
 #include "common/host-verdict.h"
 #include "ctl/base/probe.h"
@@ -25,6 +26,8 @@ struct question {
     long long int at;           /* time_msec() of the question. */
     bool answered;              /* By the host's agent. */
     bool is_cut_off;            /* That agent does not reach the database. */
+    bool is_stored;             /* Has the database taken the question? */
+    bool has_connections;       /* Has a complete list been seen since? */
 };
 
 static struct shash questions = SHASH_INITIALIZER(&questions);  /* By host. */
@@ -32,6 +35,8 @@ static struct shash questions = SHASH_INITIALIZER(&questions);  /* By host. */
 /* Hosts, as a command names them, that are asked whatever their heartbeats. */
 static struct sset doubted = SSET_INITIALIZER(&doubted);
 static bool has_new_doubts;
+
+static bool wants_connections;  /* Does each question ask for them? */
 
 /* From the reports that are not void. */
 static struct sset reported_dead = SSET_INITIALIZER(&reported_dead);
@@ -191,6 +196,11 @@ write_cfg(struct ovsdb_idl *idl, const struct sset *hosts, int64_t cfg,
         if (row) {
             pvrec_host_private_set_cfg(row, cfg);
         }
+        if (row && row->connections_state && wants_connections
+            && cfg == HEARTBEAT_ASKED) {
+            pvrec_host_private_set_connections_state(row,
+                                                     LIVE_CONNECTIONS_ASKED);
+        }
     }
     do {
         status = ovsdb_idl_txn_commit(txn);
@@ -206,6 +216,12 @@ note_answer(const char *name, bool is_cut_off)
 
     q->answered = true;
     q->is_cut_off = is_cut_off;
+}
+
+static bool
+has_connections_state(const struct pvrec_host_private *row, const char *state)
+{
+    return nullable_string_is_equal(row->connections_state, state);
 }
 
 /* Removes from 'silent' each host that answers its question by 'deadline'. */
@@ -226,6 +242,33 @@ collect_answers(struct ovsdb_idl *idl, struct sset *silent,
             }
         }
     } while (!sset_is_empty(silent) && wait_for_news(idl, deadline));
+}
+
+/* A transaction that an agent began before the question can seem to answer it,
+ * but lacks the connections.  Waits for those of 'hosts'. */
+static void
+collect_connections(struct ovsdb_idl *idl, const struct sset *hosts,
+                    long long int deadline)
+{
+    bool waits = false;
+
+    do {
+        const char *name = NULL;
+
+        waits = false;
+        SSET_FOR_EACH (name, hosts) {
+            const struct pvrec_host_private *row
+                = pvctl_host_private_find(name);
+            struct question *q = shash_find_data(&questions, name);
+
+            q->is_stored = true;
+            if (row && q->answered && !q->has_connections) {
+                q->has_connections = has_connections_state(
+                    row, LIVE_CONNECTIONS_COMPLETE);
+                waits |= has_connections_state(row, LIVE_CONNECTIONS_ASKED);
+            }
+        }
+    } while (wants_connections && waits && wait_for_news(idl, deadline));
 }
 
 /* Asks 'hosts' at their agents' control ports. */
@@ -308,7 +351,13 @@ liveness_ask(struct ovsdb_idl *idl, int timeout_ms)
         /* The usual case. */
     } else if (write_cfg(idl, &silent, HEARTBEAT_ASKED,
                          time_msec() + timeout_ms)) {
-        collect_answers(idl, &silent, time_msec() + timeout_ms);
+        long long int deadline = time_msec() + timeout_ms;
+        struct sset asked;
+
+        sset_clone(&asked, &silent);
+        collect_answers(idl, &silent, deadline);
+        collect_connections(idl, &asked, deadline);
+        sset_destroy(&asked);
         if (!sset_is_empty(&silent) && timeout_ms >= LIVENESS_ANSWER_MS
             && ovsdb_idl_is_connected(idl)
             && !write_cfg(idl, &silent, HEARTBEAT_UNANSWERED,
@@ -321,6 +370,52 @@ liveness_ask(struct ovsdb_idl *idl, int timeout_ms)
     read_reports(idl);
     sset_destroy(&silent);
     sset_destroy(&named);
+}
+
+/* Connections. */
+
+/* Must precede the first liveness_ask(). */
+void
+liveness_want_connections(void)
+{
+    wants_connections = true;
+}
+
+/* Has the next liveness_ask() bring the report of what is in use on 'host' up
+ * to date.  Returns false if that has been tried, or would be in vain. */
+bool
+liveness_ask_for_use(const char *host)
+{
+    const struct pvrec_host_private *row = pvctl_host_private_find(host);
+
+    return row && has_agent(host) && row->cfg != HEARTBEAT_UNANSWERED
+           && !find_question(host) && liveness_doubt(host);
+}
+
+/* Returns NULL if Live_Connection has all connections of the host of 'row', as
+ * of this command.  Otherwise returns why not, as a predicate to the host. */
+const char *
+liveness_why_unreported(const struct pvrec_host_private *row)
+{
+    const struct question *q = find_question(row->host);
+
+    if (!row->connections_state) {
+        return "or the database is too old to report them";
+    }
+    if (has_agent(row->host) && q && !q->is_stored) {
+        return "could not be asked";
+    }
+    if (q && q->has_connections
+        && time_msec() - q->at < LIVE_CONNECTIONS_KEEP_MS
+        && has_connections_state(row, LIVE_CONNECTIONS_ASKED)) {
+        return NULL;            /* Another command has asked meanwhile. */
+    }
+    if ((has_agent(row->host) && !q)
+        || has_connections_state(row, LIVE_CONNECTIONS_ASKED)) {
+        return "has not answered";
+    }
+    return has_connections_state(row, LIVE_CONNECTIONS_COMPLETE) ? NULL
+           : "has just restarted its agent, or has too many to report";
 }
 
 /* Verdicts. */

@@ -31,6 +31,11 @@ static const char *file;        /* Its name; NULL without the command. */
 static struct statements wanted;        /* What it says. */
 static struct statements before;        /* The same switches' export. */
 
+/* The keys of Port:external_ids that a line without them leaves alone. */
+static const char *const kept_keys[] = {
+    DEFINITION_ID_KEY, DEFINITION_DOMAIN,
+};
+
 /* The settings of a statement, by where they go. */
 struct parts {
     struct settings settings;   /* Those that the commands take. */
@@ -189,6 +194,25 @@ write_group(struct ctl_context *ctx, const struct statement *s,
     return group;
 }
 
+/* Adds the kept_keys[] of 'port' that 'ids' lacks.  A line with another id
+ * replaces the port, and keeps nothing. */
+static void
+keep_identity(const struct pvrec_port *port, struct smap *ids)
+{
+    if (smap_get(ids, DEFINITION_ID_KEY)
+        && definition_get_id(ids, 0)
+           != definition_get_id(&port->external_ids, port->namespace_)) {
+        return;
+    }
+    for (size_t i = 0; i < ARRAY_SIZE(kept_keys); i++) {
+        const char *value = smap_get(&port->external_ids, kept_keys[i]);
+
+        if (value) {
+            smap_add_once(ids, kept_keys[i], value);
+        }
+    }
+}
+
 static const void *
 write_port(struct ctl_context *ctx, const struct statement *s,
            struct parts *parts, const void *old OVS_UNUSED)
@@ -196,11 +220,7 @@ write_port(struct ctl_context *ctx, const struct statement *s,
     const struct pvrec_port *port = pvctl_port_find(s->switch_, s->name);
 
     if (port) {
-        const char *id = smap_get(&port->external_ids, DEFINITION_ID_KEY);
-
-        if (id) {
-            smap_add_once(&parts->external_ids, DEFINITION_ID_KEY, id);
-        }
+        keep_identity(port, &parts->external_ids);
         pvctl_clear_port(port);
     } else {
         port = define_insert_port(ctx, s->switch_, s->name);
@@ -365,8 +385,8 @@ check_keys(struct ctl_context *ctx)
     return !ctx->error;
 }
 
-/* Initializes 'list' with the export of the file's switches.  A port has its
- * id there only if the file gives it one: without one it keeps what it has. */
+/* Initializes 'list' with the export of the file's switches.  A port has one
+ * of kept_keys[] there only if its line in the file has that too. */
 static void
 read_present(const struct ovsdb_idl *idl, struct statements *list)
 {
@@ -376,6 +396,10 @@ read_present(const struct ovsdb_idl *idl, struct statements *list)
 
         if (!s || !smap_get(&s->settings, STATEMENT_ID)) {
             smap_remove(&list->all[i]->settings, STATEMENT_ID);
+        }
+        if (s && s->kind == STATEMENT_PORT
+            && !smap_get(&s->settings, STATEMENT_DOMAIN)) {
+            smap_remove(&list->all[i]->settings, STATEMENT_DOMAIN);
         }
     }
 }

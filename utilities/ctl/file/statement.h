@@ -48,6 +48,7 @@ struct ds;
 /* A port's id (common/definition.h), in a spelling that every release reads.
  */
 #define STATEMENT_ID STATEMENT_EXTERNAL_IDS DEFINITION_ID_KEY
+#define STATEMENT_DOMAIN STATEMENT_EXTERNAL_IDS DEFINITION_DOMAIN
 
 /* In the order of a file. */
 enum statement_kind {

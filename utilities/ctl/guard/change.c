@@ -97,6 +97,21 @@ change_ends_owner(const struct change *c, const char *item)
                          : was->is_operators && was->id != is->id;
 }
 
+/* Returns what 'old' is after the change, with no definition if that has
+ * ended. */
+const struct port_state *
+change_get_new(const struct change *c, const struct port_state *old)
+{
+    static const struct port_state none = {
+        .vlan = -1,
+        .allowed_gids = SSET_INITIALIZER(&none.allowed_gids),
+        .options = SMAP_INITIALIZER(&none.options),
+    };
+    const struct port_state *new = shash_find_data(&c->new->ports, old->name);
+
+    return new && !change_ends_owner(c, old->name) ? new : &none;
+}
+
 /* Returns the first 'max' of 'names' as a malloc()ed list. */
 char *
 change_join(const struct sset *names, size_t max)
@@ -120,17 +135,22 @@ void
 change_take_findings(struct change *c, enum finding kind,
                      struct svec *sentences)
 {
-    bool ends = kind == FINDING_ENDS;
+    static const char *const deeds[N_FINDINGS] = {
+        [FINDING_ENDS] = "ends the traffic of",
+        [FINDING_MAY_END] = "may end the traffic of",
+        [FINDING_TAKES] = "takes a host NQN from",
+        [FINDING_WIDENS] = "widens the access of",
+    };
     struct shash_node *node;
 
     SHASH_FOR_EACH (node, &c->findings[kind]) {
         struct sset *ports = node->data;
-        char *list = change_join(ports, ends || pvctl_options.dry_run
+        char *list = change_join(ports, kind != FINDING_WIDENS
+                                        || pvctl_options.dry_run
                                         ? SIZE_MAX : MAX_NAMES);
 
         svec_add_nocopy(sentences, xasprintf(
-            "this %s of port%s %s of switch %s: %s",
-            ends ? "ends the traffic" : "widens the access",
+            "this %s port%s %s of switch %s: %s", deeds[kind],
             sset_count(ports) > 1 ? "s" : "", list, c->old->name, node->name));
         free(list);
         sset_destroy(ports);

@@ -19,6 +19,8 @@ struct svec;
 
 enum finding {
     FINDING_ENDS,               /* The port's traffic ends. */
+    FINDING_MAY_END,            /* That cannot be ruled out. */
+    FINDING_TAKES,              /* The port loses a host NQN to another. */
     FINDING_WIDENS,             /* The port has more access. */
     N_FINDINGS
 };
@@ -32,6 +34,8 @@ struct change {
     bool removes;               /* Is "remove" among the commands? */
     bool deletes_hosts;         /* Is "switch-del-host"? */
     bool is_applied;            /* Does the file of "apply" name the switch? */
+    bool protects;              /* Is the end of traffic refused? */
+    bool changes_nqns;          /* See nqns_may_change(). */
 
     struct svec *warnings;      /* Sentences. */
     struct shash findings[N_FINDINGS];  /* An sset of ports for each cause. */
@@ -48,6 +52,8 @@ void change_take_findings(struct change *, enum finding, struct svec *);
 bool change_ends_owner(const struct change *, const char *item);
 const struct port_state *change_find_named(const struct switch_state *,
                                            const char *item);
+const struct port_state *change_get_new(const struct change *,
+                                        const struct port_state *old);
 char *change_join(const struct sset *, size_t max);
 
 void references_check(struct change *);
@@ -56,6 +62,9 @@ void dhcp_check(struct change *);
 void older_agents_check(struct change *);
 void access_check(struct change *);
 void gateways_check(struct change *);
+bool nqns_may_change(const struct snapshot *before,
+                     const struct snapshot *after);
+void nqns_check(struct change *);
 void traffic_check(struct change *);
 
 /* Names a "struct port_state" in a format. */

@@ -76,9 +76,11 @@ find_arrays(const struct change *c, const struct port_state *port,
 
     PVREC_NATIVE_ENDPOINT_FOR_EACH (row, c->ctx->idl) {
         char *key = snapshot_address(MAX(port->vlan, 0), row->gid);
+        const struct native_state *native = shash_find_data(&port->sw->natives,
+                                                            key);
         struct in6_addr ip;
 
-        if (smap_get(&port->sw->arrays, key) && ipv6_parse(row->gid, &ip)
+        if (native && native->path.is_nvme && ipv6_parse(row->gid, &ip)
             && IN6_IS_ADDR_V4MAPPED(&ip)
             && (in6_addr_get_mapped_ipv4(&ip) ^ options->dhcp_address) & mask
             && (!port->peers || peer_list_covers(port->peers, row->gid))) {
@@ -106,14 +108,38 @@ find_routes(const struct change *c, const struct port_state *port,
     free(error);
 }
 
+static bool
+has_uplink(const struct switch_state *sw, const char *name)
+{
+    const struct host_state *host = shash_find_data(&sw->host_states, name);
+
+    return host && !shash_is_empty(&host->defined);
+}
+
 /* Does the host of 'port' get its first defined uplink? */
 static bool
 gains_uplink(const struct change *c, const struct port_state *port)
 {
     const char *host = port->holder ? port->holder : port->host;
 
-    return host && !sset_contains(&c->old->uplink_hosts, host)
-           && sset_contains(&c->new->uplink_hosts, host);
+    return host && !has_uplink(c->old, host) && has_uplink(c->new, host);
+}
+
+/* Is a gateway of 'vm' in use, on any host? */
+static bool
+has_gateway(const struct port_state *vm)
+{
+    const struct shash_node *node = NULL;
+
+    SHASH_FOR_EACH (node, &vm->sw->ports) {
+        const struct port_state *port = node->data;
+
+        if (port->in_use
+            && nullable_string_is_equal(port->gateway_for, vm->name)) {
+            return true;
+        }
+    }
+    return false;
 }
 
 /* Adds the routes that 'new' has and 'old' lacks to 'gained'.  Returns true if
@@ -160,7 +186,7 @@ check_routes(struct change *c)
         }
         if (wants_routes(new) && find_new_routes(c, old, new, &gained)) {
             sset_add(&ports, new->name);
-        } else if (!wants_routes(new) && old->has_gateway) {
+        } else if (!wants_routes(new) && has_gateway(old)) {
             change_warn(c, PORT_STATE_FMT": its guest loses its routes to "
                         "arrays, and can then reconnect only the paths that "
                         "name its own address; make them by \"nvme connect -w "

@@ -2,8 +2,8 @@
  * Copyright (c) 2026 The ovs-pvrdma authors.
  */
 
-/* Changes of uplinks and arrays that concern NVMe gateways.  traffic.c has
- * those of a VM's own port. */
+/* Changes of uplinks and arrays that concern NVMe gateways.  traffic.c finds
+ * those that end a queue. */
 
 #include <config.h>
 
@@ -32,28 +32,6 @@ is_uplink_of(const char *name, const struct port_state *gateway)
                || !strcmp(&name[n + 1], gateway->gateway_uplink));
 }
 
-static void
-check_uplinks_of(struct change *c, const struct port_state *gateway)
-{
-    bool leaves = sset_contains(&c->old->hosts, gateway->holder)
-                  && !sset_contains(&c->new->hosts, gateway->holder);
-    const struct shash_node *node = NULL;
-
-    SHASH_FOR_EACH (node, &c->old->uplinks) {
-        const struct smap *new = shash_find_data(&c->new->uplinks, node->name);
-
-        if (is_uplink_of(node->name, gateway)
-            && (leaves || !new || differs(node->data, new, "device")
-                || differs(node->data, new, "port")
-                || differs(node->data, new, "address")
-                || differs(node->data, new, "gid-index"))) {
-            change_find(c, FINDING_ENDS, gateway->gateway_for, "its NVMe "
-                        "gateway on host %s may lose its uplink",
-                        gateway->holder);
-        }
-    }
-}
-
 static bool
 is_used(const struct change *c, const char *uplink)
 {
@@ -77,10 +55,10 @@ check_uplink(struct change *c, const char *name, const struct smap *new)
     const char *slash = strrchr(name, '/');
     int n = (int) (slash - name);
 
-    if (!smap_is_empty(&c->new->arrays)
+    if (c->new->has_arrays
         && smap_get_int(new, "service-level", 0)
         && (differs(old, new, "service-level")
-            || smap_is_empty(&c->old->arrays))) {
+            || !c->old->has_arrays)) {
         change_warn(c, "service-level of uplink %s on host %.*s does not hold "
                     "for NVMe gateways, whose priority the kernel derives "
                     "from the traffic class; set traffic-class", slash + 1, n,
@@ -138,9 +116,6 @@ gateways_check(struct change *c)
             change_refuse(c, &new->uuid, "port %s is an NVMe gateway, which "
                           "takes its settings from port %s; set them there",
                           old->name, old->gateway_for);
-        }
-        if (old->gateway_for && old->in_use) {
-            check_uplinks_of(c, old);
         }
     }
     SHASH_FOR_EACH (node, &c->new->uplinks) {

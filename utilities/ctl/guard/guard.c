@@ -9,7 +9,6 @@
 #include <string.h>
 
 #include "common/escape.h"
-#include "common/host-features.h"
 #include "common/setting.h"
 #include "ctl/base/origin.h"
 #include "ctl/base/pvctl-options.h"
@@ -25,6 +24,7 @@
 #define GENERATION_KEY "generation"
 
 static bool active;             /* May a command change a port? */
+static bool is_rehearsal;       /* Will the transaction be dropped? */
 static struct snapshot *before; /* From guard_begin() to guard_end(). */
 static size_t n_rows_before;    /* Of count_rows(). */
 
@@ -54,7 +54,8 @@ guard_add_tables(struct ovsdb_idl *idl)
     inherit_pre(&ctx);
     pvctl_pre(&ctx, &pvrec_table_native_endpoint, &pvrec_table_host,
               &pvrec_table_host_private, &pvrec_table_port_binding,
-              &pvrec_table_port_gid, &pvrec_table_live_path);
+              &pvrec_table_port_gid, &pvrec_table_uplink,
+              &pvrec_table_live_connection);
     ovsdb_idl_add_column(idl, &pvrec_global_col_options);
 }
 
@@ -64,6 +65,7 @@ guard_pre(const struct ctl_command *command, struct ovsdb_idl *idl)
     if (may_change_ports(command)) {
         active = true;
         guard_add_tables(idl);
+        liveness_want_connections();
     }
 }
 
@@ -152,7 +154,7 @@ guard_begin(const struct ovsdb_idl *idl)
 void
 guard_begin_rehearsal(const struct ovsdb_idl *idl)
 {
-    active = true;
+    active = is_rehearsal = true;
     guard_begin(idl);
 }
 
@@ -213,8 +215,9 @@ find_command(struct ctl_command *commands, size_t n, const char *name)
     return NULL;
 }
 
-/* Judges one switch.  Adds sentences about traffic that ends to 'ended'. */
-static void
+/* Judges one switch.  Adds sentences about what needs --end-traffic to
+ * 'ended'.  Returns true if stopping the ports' users would avoid some. */
+static bool
 check_change(struct change *c, struct svec *ended)
 {
     for (int i = 0; i < N_FINDINGS; i++) {
@@ -226,33 +229,24 @@ check_change(struct change *c, struct svec *ended)
     older_agents_check(c);
     access_check(c);
     gateways_check(c);
-    traffic_check(c);
+    if (c->changes_nqns) {
+        nqns_check(c);
+    }
+    if (!c->ctx->error && !is_rehearsal) {
+        traffic_check(c);
+    }
     change_take_findings(c, FINDING_WIDENS, &warnings.sentences);
+    change_take_findings(c, FINDING_TAKES, ended);
+
+    size_t n_taken = ended->n;
     change_take_findings(c, FINDING_ENDS, ended);
+    change_take_findings(c, FINDING_MAY_END, ended);
+    return ended->n > n_taken;
 }
 
 /* Refuses the transaction for the sentences in 'ended'. */
-/* An agent reports the end of a use up to a second late, unless it is asked.
- * Returns true if some have yet to be asked. */
-static bool
-doubt_reports(const struct ovsdb_idl *idl)
-{
-    const struct pvrec_host_private *row = NULL;
-    bool has_doubts = false;
-
-    PVREC_HOST_PRIVATE_FOR_EACH (row, idl) {
-        const struct pvrec_host *host = pvctl_host_find(row->host);
-
-        if (row->n_ports_in_use && host
-            && smap_get(&host->features, HOST_FEATURE_IDS)) {
-            has_doubts = liveness_doubt(row->host) || has_doubts;
-        }
-    }
-    return has_doubts;
-}
-
 static void
-protect_traffic(struct ctl_context *ctx, struct svec *ended)
+protect_traffic(struct ctl_context *ctx, struct svec *ended, bool is_in_use)
 {
     svec_sort(ended);
     if (pvctl_options.dry_run) {
@@ -260,14 +254,11 @@ protect_traffic(struct ctl_context *ctx, struct svec *ended)
         warnings_add("without --end-traffic this change is refused");
         return;
     }
-    if (doubt_reports(ctx->idl)) {
-        ctx->try_again = true;
-        return;
-    }
 
     char *text = svec_join(ended, "; ", "");
-    ctl_error(ctx, "nothing was changed, because %s.  Stop what uses the "
-              "ports, or give --end-traffic", text);
+    ctl_error(ctx, "nothing was changed, because %s.  %s give --end-traffic",
+              text, is_in_use ? "Stop what uses the ports, or"
+                              : "If that is meant,");
     free(text);
 }
 
@@ -281,6 +272,7 @@ guard_end(struct ctl_context *ctx, struct ctl_command *commands, size_t n,
     struct ctl_command *apply = find_command(commands, n, "apply");
     struct svec ended = SVEC_EMPTY_INITIALIZER;
     const struct shash_node *node;
+    bool is_in_use = false;
     struct snapshot after;
 
     if (!active) {
@@ -294,6 +286,8 @@ guard_end(struct ctl_context *ctx, struct ctl_command *commands, size_t n,
     SHASH_FOR_EACH (node, &after.switches) {
         snapshot_get_switch(before, node->name);
     }
+
+    bool changes_nqns = nqns_may_change(before, &after);
     SHASH_FOR_EACH (node, &before->switches) {
         struct change c = {
             .ctx = ctx, .before = before, .after = &after, .old = node->data,
@@ -302,15 +296,19 @@ guard_end(struct ctl_context *ctx, struct ctl_command *commands, size_t n,
             .deletes_hosts = find_command(commands, n,
                                           "switch-del-host") != NULL,
             .is_applied = apply && sset_contains(applied, node->name),
-            .warnings = &warnings.sentences,
+            .changes_nqns = changes_nqns, .warnings = &warnings.sentences,
         };
-        bool protects = ((apply || c.old->protects_traffic)
-                         && !pvctl_options.end_traffic);
 
-        check_change(&c, protects ? &ended : &warnings.sentences);
+        c.protects = (apply || c.old->protects_traffic)
+                     && !pvctl_options.end_traffic;
+        is_in_use |= check_change(&c, c.protects ? &ended
+                                                 : &warnings.sentences)
+                     && c.protects;
     }
-    if (ended.n && !ctx->error) {
-        protect_traffic(ctx, &ended);
+    if (ctx->error) {
+        ctx->try_again = false;
+    } else if (ended.n && !ctx->try_again) {
+        protect_traffic(ctx, &ended, is_in_use);
     }
     svec_sort_unique(&warnings.sentences);
 

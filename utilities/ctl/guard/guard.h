@@ -16,7 +16,8 @@
  *     dhcp.c         warns of addresses that DHCP does not give
  *     older-agents.c warns of options that a host does not know
  *     access.c       warns of wider access
- *     traffic.c      finds the ports whose traffic ends
+ *     nqns.c         finds the host NQNs that change their owners
+ *     traffic.c      finds the ports whose traffic ends, by connections.h
  *
  * It refuses only what is new, so that an old mistake blocks no other change.
  * It warns of each name in the file of "apply", changed or not.

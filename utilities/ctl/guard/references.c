@@ -2,7 +2,7 @@
  * Copyright (c) 2026 The ovs-pvrdma authors.
  */
 
-/* Names that lead nowhere, and addresses that lead to two places. */
+/* Names that lead nowhere, and addresses or ids that lead to two places. */
 
 #include <config.h>
 
@@ -10,6 +10,8 @@
 #include <string.h>
 
 #include "base/text.h"
+#include "common/definition.h"
+#include "common/nqn.h"
 #include "common/peer-list.h"
 #include "ctl/db/pvctl.h"
 #include "ctl/guard/change.h"
@@ -179,7 +181,8 @@ static void
 check_address(struct change *c, const char *address,
               const struct port_state *port, const struct port_state *other)
 {
-    const struct uuid *native = shash_find_data(&c->new->natives, address);
+    const struct native_state *native = shash_find_data(&c->new->natives,
+                                                        address);
 
     if (!other && !native) {
         return;
@@ -194,7 +197,7 @@ check_address(struct change *c, const char *address,
                       strncmp(address, "fe80:", 5) ? "ip" : "mac");
     } else if (native && !port->by_hand
                && (is_new || !shash_find(&c->old->natives, address))) {
-        change_refuse(c, is_new ? &port->uuid : native,
+        change_refuse(c, is_new ? &port->uuid : &native->uuid,
                       PORT_STATE_FMT" and a native endpoint both have the "
                       "address %s; give one of them another",
                       PORT_STATE_ARGS(port), address);
@@ -221,6 +224,84 @@ check_addresses(struct change *c)
     shash_destroy(&owners);
 }
 
+/* Copied lines of a file. */
+
+/* Returns the malloc()ed value of 'key' that 'port' has, or NULL.  An id
+ * counts within its switch, and a domain in all. */
+static char *
+get_identity(const struct port_state *port, const char *key)
+{
+    if (!port || !port->is_operators) {
+        return NULL;
+    }
+    if (!strcmp(key, DEFINITION_ID_KEY)) {
+        return xasprintf("%s/" DEFINITION_ID_FMT, port->sw->name, port->id);
+    }
+    return port->domain ? nqn_clean(port->domain) : NULL;
+}
+
+/* Did the port that is 'port' after the change lack 'identity' before? */
+static bool
+gains_identity(const struct change *c, const struct port_state *port,
+               const char *key, const char *identity)
+{
+    char *old = get_identity(snapshot_find_row(c->before, &port->uuid), key);
+    bool gains = !nullable_string_is_equal(old, identity);
+
+    free(old);
+    return gains;
+}
+
+/* An export may have duplicates that an earlier release has let in, and it
+ * must restore. */
+static void
+object_to_copy(struct change *c, const struct port_state *copy,
+               const struct port_state *other, const char *key,
+               bool are_both_new)
+{
+    char *problem = xasprintf(
+        PORT_STATE_FMT" and "PORT_STATE_FMT" have the same %s, which stands "
+        "for one VM; remove external-ids:%s from the line that is a copy",
+        PORT_STATE_ARGS(copy), PORT_STATE_ARGS(other), key, key);
+
+    if (are_both_new && !c->old->has_definitions) {
+        change_warn(c, "%s", problem);
+    } else {
+        change_refuse(c, &copy->uuid, "%s", problem);
+    }
+    free(problem);
+}
+
+/* Compares the ports of the switch that get a 'key' with those in 'others'. */
+static void
+check_copies(struct change *c, const char *key, const struct shash *others)
+{
+    struct shash gainers = SHASH_INITIALIZER(&gainers);
+    const struct shash_node *node;
+
+    SHASH_FOR_EACH (node, &c->new->ports) {
+        char *identity = get_identity(node->data, key);
+
+        if (identity && gains_identity(c, node->data, key, identity)) {
+            shash_add_once(&gainers, identity, node->data);
+        }
+        free(identity);
+    }
+    SHASH_FOR_EACH (node, shash_is_empty(&gainers) ? &gainers : others) {
+        const struct port_state *other = node->data;
+        char *identity = get_identity(other, key);
+        const struct port_state *copy
+            = identity ? shash_find_data(&gainers, identity) : NULL;
+
+        if (copy && copy != other) {
+            object_to_copy(c, copy, other, key,
+                           gains_identity(c, other, key, identity));
+        }
+        free(identity);
+    }
+    shash_destroy(&gainers);
+}
+
 void
 references_check(struct change *c)
 {
@@ -237,4 +318,8 @@ references_check(struct change *c)
         check_peers(c, node->data);
     }
     check_addresses(c);
+    if (c->is_applied) {
+        check_copies(c, DEFINITION_DOMAIN, &c->after->rows);
+        check_copies(c, DEFINITION_ID_KEY, &c->new->ports);
+    }
 }

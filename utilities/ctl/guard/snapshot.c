@@ -11,14 +11,16 @@
 #include <string.h>
 
 #include "agent/cluster/claims.h"
-#include "agent/report/live-paths.h"
+#include "agent/report/live-connections.h"
 #include "common/definition.h"
 #include "common/gateway-keys.h"
 #include "common/peer-list.h"
 #include "common/port-terms.h"
 #include "common/roce-options.h"
 #include "common/setting.h"
+#include "common/uplink-options.h"
 #include "common/value.h"
+#include "ctl/db/liveness.h"
 #include "ctl/db/pvctl.h"
 #include "ctl/definitions/clean.h"
 #include "ctl/definitions/dhcp-setting.h"
@@ -26,7 +28,6 @@
 #include "ctl/definitions/port-hosts.h"
 #include "ctl/definitions/settings.h"
 #include "packets.h"
-#include "simap.h"
 #include "util.h"
 #include "uuid.h"
 
@@ -40,10 +41,8 @@ snapshot_get_switch(struct snapshot *snapshot, const char *name)
         sw = xzalloc(sizeof *sw);
         sw->name = xstrdup(name);
         sset_init(&sw->hosts);
-        sset_init(&sw->uplink_hosts);
-        smap_init(&sw->roce_mtus);
+        shash_init(&sw->host_states);
         shash_init(&sw->natives);
-        smap_init(&sw->arrays);
         shash_init(&sw->uplinks);
         shash_init(&sw->groups);
         shash_init(&sw->ports);
@@ -155,7 +154,7 @@ add_state(struct snapshot *snapshot, const struct ovsdb_idl_row *row,
     sset_init(&state->allowed_gids);
     smap_init(&state->options);
     sset_init(&state->bound_gids);
-    smap_init(&state->partners);
+    smap_init(&state->bound_options);
     smap_init(&state->host_peers);
     shash_add(state->is_group ? &sw->groups : &sw->ports, name, state);
     shash_add_nocopy(&snapshot->rows,
@@ -172,6 +171,8 @@ read_definition(struct port_state *state, const struct pvrec_port *port)
 
     state->is_operators = true;
     state->id = definition_get_id(&port->external_ids, port->namespace_);
+    state->domain = nullable_xstrdup(smap_get(&port->external_ids,
+                                              DEFINITION_DOMAIN));
     set_peers(state, port->allowed_peers, port->n_allowed_peers);
     state->inherits_peers = !inherit_owns_peers(port);
     state->wrote_peers = pvctl_column_is_written(
@@ -192,6 +193,21 @@ read_definition(struct port_state *state, const struct pvrec_port *port)
     }
 }
 
+static struct host_state *
+get_host(struct switch_state *sw, const char *name)
+{
+    struct host_state *host = shash_find_data(&sw->host_states, name);
+
+    if (!host) {
+        host = xzalloc(sizeof *host);
+        host->is_member = sset_contains(&sw->hosts, name);
+        shash_init(&host->defined);
+        shash_init(&host->reported);
+        shash_add(&sw->host_states, name, host);
+    }
+    return host;
+}
+
 /* 'in_use' has "HOST/PORT" for each port in use. */
 static void
 read_holder(struct port_state *state, const struct pvrec_port_binding *b,
@@ -202,12 +218,15 @@ read_holder(struct port_state *state, const struct pvrec_port_binding *b,
     state->holder = xstrdup(b->host);
     state->realised = smap_get(&b->options, "defined");
     state->native_ids = !strcmp(b->ids, "native");
-    state->has_tap = smap_get(&b->options, ROCE_TYPE);
     state->gateway_for = nullable_xstrdup(smap_get(&b->options,
                                                    GATEWAY_KEY_FOR));
     state->gateway_uplink = nullable_xstrdup(smap_get(&b->options,
                                                       GATEWAY_KEY_UPLINK));
     state->bound_vlan = (int) b->vlan;
+    eth_addr_from_string(b->mac, &state->bound_mac);
+    state->bound_hw_version = (unsigned int) b->hw_version;
+    smap_destroy(&state->bound_options);
+    smap_clone(&state->bound_options, &b->options);
     state->in_use = pvctl_binding_may_be_used(b)
                     && sset_contains(in_use, key);
     free(key);
@@ -238,6 +257,7 @@ read_ports(struct snapshot *snapshot, const struct ovsdb_idl *idl)
         }
         if (holder) {
             read_holder(state, holder, &in_use);
+            get_host(sw, holder->host);
         }
     }
     sset_destroy(&in_use);
@@ -250,14 +270,6 @@ find_port(struct snapshot *snapshot, const char *switch_, const char *name)
                            name);
 }
 
-static void
-add_partner(struct port_state *port, const char *partner, const char *path)
-{
-    if (port && port->holder) {
-        smap_replace(&port->partners, partner, path);
-    }
-}
-
 /* 'b' is any binding of 'port'.  A saved VM waits also for a host that is off.
  */
 static void
@@ -265,12 +277,14 @@ read_binding(struct port_state *port, const struct pvrec_port_binding *b)
 {
     bool is_alive = pvctl_host_alive(b->host);
     bool is_defined = smap_get(&b->options, "defined");
+    bool is_saved = smap_get(&b->options, "saved");
+    bool is_moving = is_alive && smap_get(&b->options, "moving");
     struct sset peers;
     const char *item;
 
     port->by_hand = port->by_hand || !is_defined;
-    port->is_awaited = port->is_awaited || smap_get(&b->options, "saved")
-                       || (is_alive && smap_get(&b->options, "moving"));
+    port->is_awaited = port->is_awaited || is_saved || is_moving;
+    port->is_moving = port->is_moving || (is_moving && !is_saved);
     if (is_alive
         && (!is_defined || smap_get(&b->options, PORT_TERMS_OWN_PEERS))
         && !smap_get(&b->options, GATEWAY_KEY_FOR)) {
@@ -284,11 +298,51 @@ read_binding(struct port_state *port, const struct pvrec_port_binding *b)
 }
 
 static void
+read_uplink(struct snapshot *snapshot, const struct pvrec_uplink *row)
+{
+    struct host_state *host = get_host(
+        snapshot_get_switch(snapshot, row->switch_), row->host);
+    struct uplink_report report = { .is_up = !strcmp(row->state, "up"),
+                                    .priority = (unsigned int) row->priority };
+
+    inet_pton(AF_INET6, row->gid, &report.gid);
+    report.fabric = hca_fabric_of(!strcmp(row->link_layer, "infiniband")
+                                  ? HCA_LINK_INFINIBAND : HCA_LINK_ETHERNET,
+                                  report.gid.s6_addr);
+    free(shash_replace(&host->reported, row->name,
+                       xmemdup(&report, sizeof report)));
+}
+
+static void
+read_connections(struct snapshot *snapshot, const struct ovsdb_idl *idl)
+{
+    const struct pvrec_live_connection *row;
+    const struct pvrec_host_private *host;
+
+    PVREC_HOST_PRIVATE_FOR_EACH (host, idl) {
+        const char *why = liveness_why_unreported(host);
+
+        if (why) {
+            smap_add(&snapshot->unreported, host->host, why);
+        }
+    }
+    PVREC_LIVE_CONNECTION_FOR_EACH (row, idl) {
+        struct port_state *port = find_port(snapshot, row->switch_, row->port);
+
+        if (port && !strcmp(row->kind, LIVE_KIND_VM)
+            && nullable_string_is_equal(port->holder, row->host)
+            && !smap_get(&snapshot->unreported, row->host)) {
+            port->has_vm = true;
+            port->has_trusted_vm = row->trusted;
+        }
+    }
+}
+
+static void
 read_reports(struct snapshot *snapshot, const struct ovsdb_idl *idl)
 {
-    struct simap n_paths = SIMAP_INITIALIZER(&n_paths);
     const struct pvrec_port_binding *b;
-    const struct pvrec_live_path *live;
+    const struct pvrec_uplink *uplink;
     const struct pvrec_port_gid *g;
 
     PVREC_PORT_BINDING_FOR_EACH (b, idl) {
@@ -296,12 +350,6 @@ read_reports(struct snapshot *snapshot, const struct ovsdb_idl *idl)
 
         if (port) {
             read_binding(port, b);
-        }
-
-        struct port_state *vm = port && port->gateway_for && port->in_use
-            ? find_port(snapshot, b->switch_, port->gateway_for) : NULL;
-        if (vm) {
-            vm->has_gateway = true;
         }
     }
     PVREC_PORT_GID_FOR_EACH (g, idl) {
@@ -311,16 +359,10 @@ read_reports(struct snapshot *snapshot, const struct ovsdb_idl *idl)
             sset_add(&port->bound_gids, g->gid);
         }
     }
-    PVREC_LIVE_PATH_FOR_EACH (live, idl) {
-        add_partner(find_port(snapshot, live->switch_, live->port), live->peer,
-                    live->path);
-        add_partner(find_port(snapshot, live->switch_, live->peer), live->port,
-                    live->path);
-        if (simap_increase(&n_paths, live->host, 1) >= LIVE_PATHS_MAX) {
-            snapshot->partners_missing = true;
-        }
+    PVREC_UPLINK_FOR_EACH (uplink, idl) {
+        read_uplink(snapshot, uplink);
     }
-    simap_destroy(&n_paths);
+    read_connections(snapshot, idl);
 }
 
 static struct switch_state *
@@ -354,6 +396,59 @@ snapshot_find_spelling(const struct snapshot *snapshot, const char *name)
     return found;
 }
 
+/* No agent acts on a definition with a mistake. */
+static void
+read_uplink_definition(struct switch_state *sw,
+                       const struct pvrec_uplink_definition *row)
+{
+    struct host_state *host = get_host(sw, row->host);
+    struct smap *options = xmalloc(sizeof *options);
+    struct uplink_options parsed;
+    struct roce_options roce;
+    char *error = NULL;
+
+    smap_clone(options, &row->options);
+    if (roce_options_are_defined(options)) {
+        smap_remove(options, "type");
+        error = roce_options_parse(row->name, options, &roce);
+        host->has_roce = true;
+        host->roce_mtu = error ? 0 : roce.mtu;
+        smap_destroy(options);
+        free(options);
+    } else {
+        error = uplink_options_parse(row->name, options, &parsed);
+        if (!error) {
+            shash_add(&host->defined, row->name,
+                      xmemdup(&parsed, sizeof parsed));
+        }
+        shash_add_nocopy(&sw->uplinks,
+                         xasprintf("%s/%s", row->host, row->name), options);
+    }
+    free(error);
+}
+
+static void
+read_native(struct switch_state *sw, const struct pvrec_native_endpoint *row)
+{
+    unsigned int wire_vlan = 0;
+    struct native_state *native = xzalloc(sizeof *native);
+    struct path_native *path = &native->path;
+
+    native->uuid = row->header_.uuid;
+    path->bridge = sw->name;
+    path->vlan = (uint16_t) row->vlan;
+    inet_pton(AF_INET6, row->gid, path->gid);
+    path->description = "";
+    path->is_nvme = row->protocol;
+    path->has_wire_vlan = str_to_uint(
+        smap_get_def(&row->external_ids, GATEWAY_WIRE_VLAN, ""), 10,
+        &wire_vlan);
+    path->wire_vlan = (uint16_t) wire_vlan;
+    sw->has_arrays |= path->is_nvme;
+    shash_add_nocopy(&sw->natives, snapshot_address(path->vlan, row->gid),
+                     native);
+}
+
 static void
 read_switches(struct snapshot *snapshot, const struct ovsdb_idl *idl)
 {
@@ -376,34 +471,11 @@ read_switches(struct snapshot *snapshot, const struct ovsdb_idl *idl)
         sw->has_row = true;
     }
     PVREC_UPLINK_DEFINITION_FOR_EACH (uplink, idl) {
-        struct switch_state *sw = get_defining_switch(snapshot,
-                                                      uplink->switch_);
-
-        if (roce_options_are_defined(&uplink->options)) {
-            smap_replace(&sw->roce_mtus, uplink->host,
-                         smap_get_def(&uplink->options, "mtu", ""));
-        } else {
-            struct smap *options = xmalloc(sizeof *options);
-
-            smap_clone(options, &uplink->options);
-            shash_add_nocopy(&sw->uplinks,
-                             xasprintf("%s/%s", uplink->host, uplink->name),
-                             options);
-            sset_add(&sw->uplink_hosts, uplink->host);
-        }
+        read_uplink_definition(get_defining_switch(snapshot, uplink->switch_),
+                               uplink);
     }
     PVREC_NATIVE_ENDPOINT_FOR_EACH (native, idl) {
-        shash_add_nocopy(
-            &get_defining_switch(snapshot, native->switch_)->natives,
-            snapshot_address((int) native->vlan, native->gid),
-            xmemdup(&native->header_.uuid, sizeof(struct uuid)));
-        if (native->protocol) {
-            smap_add_nocopy(
-                &get_defining_switch(snapshot, native->switch_)->arrays,
-                snapshot_address((int) native->vlan, native->gid),
-                xstrdup(smap_get_def(&native->external_ids, GATEWAY_WIRE_VLAN,
-                                     "")));
-        }
+        read_native(get_defining_switch(snapshot, native->switch_), native);
     }
     PVREC_PORT_GROUP_FOR_EACH (group, idl) {
         struct port_state *state = add_state(
@@ -425,7 +497,7 @@ snapshot_init(struct snapshot *snapshot, const struct ovsdb_idl *idl)
     shash_init(&snapshot->switches);
     shash_init(&snapshot->rows);
     smap_init(&snapshot->spellings);
-    snapshot->partners_missing = false;
+    smap_init(&snapshot->unreported);
     read_switches(snapshot, idl);
     read_ports(snapshot, idl);
     read_reports(snapshot, idl);
@@ -437,10 +509,12 @@ snapshot_uninit(struct snapshot *snapshot)
     struct shash_node *node;
 
     smap_destroy(&snapshot->spellings);
+    smap_destroy(&snapshot->unreported);
     SHASH_FOR_EACH (node, &snapshot->rows) {
         struct port_state *state = node->data;
 
         free(state->name);
+        free(state->domain);
         free(state->group);
         free(state->host);
         sset_destroy(&state->allowed_gids);
@@ -450,20 +524,24 @@ snapshot_uninit(struct snapshot *snapshot)
         free(state->gateway_for);
         free(state->gateway_uplink);
         sset_destroy(&state->bound_gids);
-        smap_destroy(&state->partners);
+        smap_destroy(&state->bound_options);
         smap_destroy(&state->host_peers);
     }
     SHASH_FOR_EACH (node, &snapshot->switches) {
         struct switch_state *sw = node->data;
-        const struct shash_node *uplink;
+        const struct shash_node *uplink, *host;
 
         free(sw->name);
         free(sw->path);
         sset_destroy(&sw->hosts);
-        sset_destroy(&sw->uplink_hosts);
-        smap_destroy(&sw->roce_mtus);
+        SHASH_FOR_EACH (host, &sw->host_states) {
+            struct host_state *state = host->data;
+
+            shash_destroy_free_data(&state->defined);
+            shash_destroy_free_data(&state->reported);
+        }
+        shash_destroy_free_data(&sw->host_states);
         shash_destroy_free_data(&sw->natives);
-        smap_destroy(&sw->arrays);
         SHASH_FOR_EACH (uplink, &sw->uplinks) {
             smap_destroy(uplink->data);
         }

@@ -17,7 +17,9 @@
  * Trust: hosts write the reports.  Definitions in rows that hosts made are
  * ignored, as agents ignore them. */
 
+#include "agent/path/path.h"
 #include "openvswitch/shash.h"
+#include "openvswitch/types.h"
 #include "openvswitch/uuid.h"
 #include "smap.h"
 #include "sset.h"
@@ -40,6 +42,7 @@ struct port_state {
     /* The rest of its definition. */
     bool is_operators;          /* If not, it has none. */
     uint64_t id;                /* As in common/definition.h. */
+    char *domain;               /* Its DEFINITION_DOMAIN, or NULL. */
     char *group;                /* Or NULL. */
     char *host;                 /* Where it is defined to be, or NULL. */
     int vlan;                   /* -1: its host decides. */
@@ -52,16 +55,41 @@ struct port_state {
     char *holder;               /* The host that has it, or NULL. */
     bool realised;              /* Did 'holder' create it from a definition? */
     bool native_ids;            /* Is it in native mode there? */
-    bool has_tap;               /* Can its VM take path roce there? */
     char *gateway_for;          /* Whose NVMe gateway it is, or NULL. */
     char *gateway_uplink;       /* That gateway's; NULL if it may use all. */
-    bool has_gateway;           /* Is a gateway of it in use, on any host? */
     int bound_vlan;             /* Its VLAN there. */
     struct sset bound_gids;     /* Its GIDs there. */
+    struct eth_addr bound_mac;  /* Its MAC there. */
+    unsigned int bound_hw_version;      /* Its hardware version there. */
+    struct smap bound_options;  /* Those of its binding there. */
+    bool has_vm;                /* Is a VM known to run there? */
+    bool has_trusted_vm;        /* With a device of the VMs' user? */
+    bool is_moving;             /* Is its VM between two hosts? */
     bool in_use;                /* Has it a program or a VM? */
     bool is_awaited;            /* By a VM that is saved or on its way? */
     struct smap host_peers;     /* A host whose own list has it, by item. */
-    struct smap partners;       /* The path to each port that it talks with. */
+};
+
+struct native_state {
+    struct uuid uuid;           /* Of its row. */
+    struct path_native path;    /* Borrows the name of its switch. */
+};
+
+/* A row of Uplink. */
+struct uplink_report {
+    bool is_up;
+    unsigned int priority;
+    struct in6_addr gid;        /* Zeros if it has none. */
+    enum hca_fabric fabric;
+};
+
+/* A host that is in a switch, or has a port or an uplink there. */
+struct host_state {
+    bool is_member;             /* If not, it ignores the definitions. */
+    struct shash defined;       /* "struct uplink_options" by name. */
+    struct shash reported;      /* "struct uplink_report"s by name. */
+    bool has_roce;              /* Is an uplink of type roce defined? */
+    uint16_t roce_mtu;          /* That uplink's. */
 };
 
 struct switch_state {
@@ -71,11 +99,10 @@ struct switch_state {
     bool protects_traffic;      /* See settings_protect_traffic(). */
     char *path;                 /* That it demands, or NULL. */
     struct sset hosts;          /* Switch:hosts. */
-    struct sset uplink_hosts;   /* The hosts with a defined hca uplink. */
-    struct smap roce_mtus;      /* By host: of its defined roce uplink. */
-    struct shash natives;       /* Rows' UUIDs, by snapshot_address(). */
-    struct smap arrays;         /* The wire-vlan, or "", of those with
-                                 * protocol=nvme. */
+    struct shash host_states;   /* "struct host_state"s by name. */
+    struct shash natives;       /* "struct native_state"s, by
+                                 * snapshot_address(). */
+    bool has_arrays;            /* Has one of those protocol=nvme? */
     struct shash uplinks;       /* The options of each defined hca uplink, as
                                  * a "struct smap", by "HOST/NAME". */
     struct shash groups;        /* "struct port_state"s by name. */
@@ -86,7 +113,8 @@ struct snapshot {
     struct shash switches;      /* "struct switch_state"s by name. */
     struct smap spellings;      /* Names of Switch rows, by lower case. */
     struct shash rows;          /* All ports and groups, by UUID as text. */
-    bool partners_missing;      /* Has a host more pairs than it reports? */
+    struct smap unreported;     /* By host: why Live_Connection may lack some
+                                 * of its connections, as a predicate. */
 };
 
 void snapshot_init(struct snapshot *, const struct ovsdb_idl *);

@@ -18,9 +18,6 @@
 #include "util.h"
 #include "wire/counters.h"
 
-/* The first hardware version with RoCE v2. */
-#define MIN_HW_VERSION 14
-
 #define TAP_DROPS N_ROCE_COUNTERS
 BUILD_ASSERT_DECL(ROCE_PORT_N_COUNTERS == TAP_DROPS + 1);
 
@@ -48,25 +45,6 @@ static const char *const counter_names[ROCE_PORT_N_COUNTERS] = {
     [ROCE_SLOWDOWNS] = "slowdowns",
     [TAP_DROPS] = "tap_drops",
 };
-
-/* Returns the option that keeps 'port' from having a tap, or NULL. */
-static const char *
-check_options(const struct port *port)
-{
-    if (port->options.companion) {
-        return "its tap and its companion would have one MAC; remove "
-               "options:companion, start the VM without --tap, and give it "
-               "another NIC for ordinary traffic";
-    }
-    if (port->options.trust_none) {
-        return "options:trust=none withholds the tap; remove that option";
-    }
-    if (port->options.rocev1 || port->options.hw_version < MIN_HW_VERSION) {
-        return "its GIDs are for RoCE v1; set options:protocol=rocev2 and an "
-               "options:hw-version of 14 or more";
-    }
-    return NULL;
-}
 
 /* Returns why no session of 'port' gets a tap, or NULL. */
 static const char *
@@ -96,7 +74,8 @@ roce_port_may_have_tap(const struct port *port)
 {
     const struct roce_uplink *uplink = roce_uplinks_find(port->bridge);
 
-    return uplink && !uplink->reason && port->path.up && !check_options(port);
+    return uplink && !uplink->reason && port->path.up
+           && !roce_options_check_port(&port->options);
 }
 
 /* May 's' hold the tap of its port? */
@@ -121,7 +100,7 @@ roce_port_describe(struct port *port)
         text_trim(problem);
     } else if (uplink) {
         const struct tap *tap = taps_lookup(port->ticket_id);
-        const char *why = check_options(port);
+        const char *why = roce_options_check_port(&port->options);
 
         why = why ? why : check_sessions(port);
         why = why || !tap ? why : tap->problem;

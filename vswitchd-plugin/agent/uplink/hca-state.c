@@ -120,16 +120,6 @@ use_gid(const struct gid_entry *entry, uint8_t index, struct hca_state *state)
     state->has_gid = true;
 }
 
-enum hca_fabric
-hca_fabric_of(enum hca_link_layer link_layer, const uint8_t gid[16])
-{
-    static const uint8_t ipv4[12] = { [10] = 0xff, [11] = 0xff };
-
-    return link_layer == HCA_LINK_INFINIBAND ? HCA_FABRIC_INFINIBAND
-           : memcmp(gid, ipv4, sizeof ipv4) ? HCA_FABRIC_IPV6
-           : HCA_FABRIC_IPV4;
-}
-
 static bool
 is_link_local(const uint8_t gid[16])
 {

@@ -18,6 +18,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <string.h>
 
 #include "common/uplink-options.h"
 
@@ -79,7 +80,16 @@ struct hca_state {
 char *hca_state_read(const char *sysfs, const struct uplink_options *,
                      const struct hca_state *last, unsigned int turn,
                      struct hca_state *);
-enum hca_fabric hca_fabric_of(enum hca_link_layer, const uint8_t gid[16]);
 uint16_t hca_state_roce_mtu(unsigned int netdev_mtu);
+
+static inline enum hca_fabric
+hca_fabric_of(enum hca_link_layer link_layer, const uint8_t gid[16])
+{
+    static const uint8_t ipv4[12] = { [10] = 0xff, [11] = 0xff };
+
+    return link_layer == HCA_LINK_INFINIBAND ? HCA_FABRIC_INFINIBAND
+           : memcmp(gid, ipv4, sizeof ipv4) ? HCA_FABRIC_IPV6
+           : HCA_FABRIC_IPV4;
+}
 
 #endif /* agent/uplink/hca-state.h */
