@@ -156,6 +156,7 @@ TESTSUITE_HELPERS = \
 	tests/system/lib/agent-ud.py \
 	tests/system/lib/defaults-arrays.py \
 	tests/system/lib/defaults-commands.py \
+	tests/system/lib/defaults-guard.py \
 	tests/system/lib/defaults-identity.py \
 	tests/system/lib/defaults-text.py \
 	tests/system/lib/loop-faults.py \
