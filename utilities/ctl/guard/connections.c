@@ -204,6 +204,9 @@ static void
 doubt(struct check *check, const struct port_state *unknown,
       const struct port_state *port)
 {
+    if (!unknown->gateway_for && why_unknown(check->change, port)) {
+        unknown = port;         /* So that one sentence names each port. */
+    }
     add_loss(check, FINDING_MAY_END,
              xasprintf("the connections are not known, since host %s %s",
                        unknown->holder, why_unknown(check->change, unknown)),

@@ -139,12 +139,10 @@ add_host(struct state *state, const struct change *c, enum step step,
     static const struct host_state none = {
         .defined = SHASH_INITIALIZER(&none.defined),
     };
-    const struct host_state *new
-        = step == STEP_AFTER ? shash_find_data(&c->new->host_states, name)
-                             : old;
+    const struct host_state *is = shash_find_data(&c->new->host_states, name);
+    const struct host_state *new = step != STEP_AFTER ? old : is ? is : &none;
     struct host *host = xzalloc(sizeof *host);
 
-    new = new ? new : &none;
     host->path.name = name;
     add_uplinks(host, c->old->name, old, new);
     host->has_roce = new->is_member && new->has_roce;
@@ -613,6 +611,16 @@ needs_unknown_uplink(const struct forecast *f, const struct connection *k)
                || find_host(f, STEP_AFTER, k->peer->holder)->is_unsure);
 }
 
+static bool
+lacks_only_adapter(const struct forecast *f, const struct connection *k)
+{
+    struct connection carried = *k;
+
+    carried.lacks_adapter = false;
+    return k->lacks_adapter
+           && !find_obstacle(f, STEP_AFTER, STEP_AFTER, &carried);
+}
+
 struct outlook
 forecast_judge(const struct forecast *f, const struct connection *k)
 {
@@ -625,6 +633,10 @@ forecast_judge(const struct forecast *f, const struct connection *k)
     if (cause && needs_unknown_uplink(f, k)) {
         return (struct outlook) { OUTLOOK_UNSURE,
                                   "the new uplink may not be up" };
+    }
+    if (cause && lacks_only_adapter(f, k)) {
+        return (struct outlook) { OUTLOOK_UNSURE,
+                                  "no adapter is known to carry it" };
     }
     if (!cause && k->kind != CONNECTION_DATAGRAMS
         && (find_obstacle(f, STEP_BETWEEN, STEP_BETWEEN, k)

@@ -47,7 +47,7 @@ struct connection {
     struct in6_addr peer_gid;   /* Zeros: 'peer', whatever its addresses. */
     const char *uplink;         /* That leads to a native endpoint, or NULL. */
     uint16_t wire_vlan;         /* Of a gateway's 'gid'. */
-    bool lacks_adapter;         /* No adapter can carry it. */
+    bool lacks_adapter;         /* No adapter is known to carry it. */
 };
 
 struct outlook {

@@ -12,6 +12,7 @@
 #include "agent/channel/channel.h"
 #include "agent/channel/far-channel.h"
 #include "agent/channel/far-hca.h"
+#include "agent/channel/far-transport.h"
 #include "agent/channel/uplink-proof.h"
 #include "agent/connect/wish.h"
 #include "agent/gateway/gateways.h"
@@ -19,6 +20,7 @@
 #include "agent/port/registry.h"
 #include "agent/port/session.h"
 #include "agent/port/vm-session.h"
+#include "agent/ud/mcast.h"
 #include "agent/ud/resolve.h"
 #include "agent/uplink/uplinks.h"
 #include "ovsdb/pvrdma-idl.h"
@@ -102,6 +104,19 @@ find_uplink(const struct channel *c)
     return NULL;
 }
 
+/* Is an adapter known to be able to carry 'c', which leads to another host? */
+static bool
+has_adapter(const struct session *s, const struct channel *c)
+{
+    const char *host = far_channel_get_host(c);
+
+    return channel_get_path(c) == PORT_PATH_HCA
+           || (s->hca && !far_transport_get_problem(c)
+               && !uplink_proof_check_ipsec(s->port->bridge, host, false)
+               && uplink_proof_get_state(s->port->bridge, host)
+                  == UPLINK_PROOF_PASSED);
+}
+
 /* Returns the columns that all connections of 's' by 'c' share. */
 static struct connection
 describe(const struct session *s, const struct channel *c, const char *kind)
@@ -114,13 +129,7 @@ describe(const struct session *s, const struct channel *c, const char *kind)
         .peer = far_host ? far_channel_get_port(c)
                 : near && !c->native ? near->port->name : NULL,
         .uplink = c->native ? find_uplink(c) : NULL,
-        .lacks_adapter
-            = !s->hca
-              || (far_host
-                  && (uplink_proof_check_ipsec(s->port->bridge, far_host,
-                                               false)
-                      || uplink_proof_get_state(s->port->bridge, far_host)
-                         == UPLINK_PROOF_FAILED)),
+        .lacks_adapter = far_host && !has_adapter(s, c),
     };
 }
 
@@ -171,17 +180,28 @@ add_destination(struct report *r, const struct resolve *resolve)
 static void
 add_channel(struct report *r, const struct channel_end *end)
 {
-    const struct session *s = end->session;
-    const struct channel *c = end->channel;
-
-    if (!c->native && end->wanted && !ovs_list_is_empty(&s->group_ages)) {
-        const struct connection member = describe(s, c, LIVE_KIND_MULTICAST);
-
-        add(r, &member);
-    } else if (c->far && ovs_list_is_empty(&c->wishes)) {
-        const struct connection sender = describe(s, c, LIVE_KIND_CHANNEL);
+    if (end->channel->far && ovs_list_is_empty(&end->channel->wishes)) {
+        const struct connection sender = describe(end->session, end->channel,
+                                                  LIVE_KIND_CHANNEL);
 
         add(r, &sender);
+    }
+}
+
+static void
+add_members(struct report *r, const struct session *s, const uint8_t group[16])
+{
+    const uint32_t *ids = mcast_get_channels(s, group);
+
+    for (size_t n = mcast_count(s, group); n--;) {
+        const struct channel *c = channel_lookup(ids[n]);
+
+        if (c) {
+            const struct connection member = describe(s, c,
+                                                      LIVE_KIND_MULTICAST);
+
+            add(r, &member);
+        }
     }
 }
 
@@ -203,6 +223,9 @@ add_session(struct report *r, const struct session *s)
     }
     HMAP_FOR_EACH (resolve, node, &s->resolves) {
         add_destination(r, resolve);
+    }
+    LIST_FOR_EACH (resolve, age_node, &s->group_ages) {
+        add_members(r, s, resolve->peer_gid);
     }
     LIST_FOR_EACH (end, node, &s->ends) {
         add_channel(r, end);
