@@ -440,7 +440,7 @@ class Bed:
 
     def start_user(self, port):
         if port in VMS:
-            return Tenant(port, *VMS[port])
+            return start_vm(port)
         if port == 'n1':
             port_client.Place.rundir = rundir('h1')
             endpoint = native.Native(port)
@@ -462,7 +462,8 @@ class Bed:
         """Returns the user of 'port', or None if the port cannot have one."""
         if port not in self.users \
                 and state(PLACES[port], port).get('state') == 'up':
-            self.users[port] = self.start_user(port)
+            if user := self.start_user(port):
+                self.users[port] = user
         return self.users.get(port)
 
     def drop(self, links):
@@ -613,6 +614,20 @@ class Bed:
         self.drop(ended)
         for port in gone:
             self.end_user(port)
+
+
+def start_vm(port):
+    """Returns None if the port's settings refuse the guest's address."""
+    host, address, role = VMS[port]
+    vm = Tenant(port, host, address, None)
+    try:
+        vm.boot(role)
+    except AssertionError as failure:
+        if 'starting the kernel' not in str(failure):
+            raise
+        vm.end()
+        return None
+    return vm
 
 
 def count_removals():
