@@ -93,7 +93,8 @@ def kept():
 
 def adopt_all():
     for remedy in findings().values():
-        change(re.search('adopt it with "pvrdma-ctl (.*)", or ', remedy)[1])
+        ctl('--wait=hosts '
+            + re.search('adopt it with "pvrdma-ctl (.*)", or ', remedy)[1])
 
 
 def trace(source, target, host='h1'):
@@ -214,16 +215,19 @@ def test_forged():
 
 
 def test_disk():
-    """All paths of a VM lead to arrays that the backup lacks."""
+    """All paths of a VM lead to arrays that the backup lacks, and that its
+    list there does not admit.  The adoption needs no --end-traffic."""
     with nvme_array.two_fabrics(HOSTS[:2]) as array:
         array.start('array.disk')
         nvme_array.admit('san', HOSTS[:2])
         change('native-del san ' + ','.join(nvme_array.PATHS))
         vm = Database('vm', HOSTS[:2])
         try:
+            change('port-set san vm peers=' + nvme_array.PATHS[0])
             back_up()
-            change(f'native-add san {",".join(nvme_array.PATHS)} '
-                   'protocol=nvme')
+            arrays = ','.join(nvme_array.PATHS)
+            change(f'native-add san {arrays} protocol=nvme -- '
+                   f'port-set san vm peers={arrays}')
             vm.start_io()
             ctl('port-unset san vm max-rate')
             use_kept_arrays(vm)
@@ -236,7 +240,7 @@ def test_disk():
 
 def use_kept_arrays(vm):
     lose_database('--schema=rows.db')
-    assert len(findings()) == len(nvme_array.PATHS)
+    assert len(findings()) == len(nvme_array.PATHS) + 1
     vm.check_io()
     restart('h1', 'ovs-pvrdmad')
     await_agents()

@@ -351,7 +351,8 @@ judge(struct check *check, const struct connection *k)
                  outlook.verdict == OUTLOOK_ENDS ? FINDING_ENDS
                                                  : FINDING_MAY_END,
                  outlook.verdict == OUTLOOK_IMPOSSIBLE
-                 ? xasprintf("an earlier change is still under way: %s",
+                 ? xasprintf("an earlier change is under way, or hosts keep "
+                             "a setting that \"pvrdma-ctl status\" names: %s",
                              outlook.cause)
                  : xstrdup(outlook.cause), k->port, k->peer, &k->peer_gid);
     }

@@ -624,12 +624,15 @@ lacks_only_adapter(const struct forecast *f, const struct connection *k)
 struct outlook
 forecast_judge(const struct forecast *f, const struct connection *k)
 {
-    const char *cause = find_obstacle(f, STEP_BEFORE, STEP_BEFORE, k);
+    const char *before = find_obstacle(f, STEP_BEFORE, STEP_BEFORE, k);
+    const char *cause = find_obstacle(f, STEP_AFTER, STEP_AFTER, k);
 
-    if (cause) {
-        return (struct outlook) { OUTLOOK_IMPOSSIBLE, cause };
+    /* A connection may rest on a setting that its hosts keep from an earlier
+     * database, and that the change adopts. */
+    if (before) {
+        return cause ? (struct outlook) { OUTLOOK_IMPOSSIBLE, before }
+                     : (struct outlook) { OUTLOOK_LASTS, NULL };
     }
-    cause = find_obstacle(f, STEP_AFTER, STEP_AFTER, k);
     if (cause && needs_unknown_uplink(f, k)) {
         return (struct outlook) { OUTLOOK_UNSURE,
                                   "the new uplink may not be up" };
