@@ -110,9 +110,9 @@ def upgrade(site):
         site.check_traffic()
         site.pass_minutes(LONGEST_WAIT_MINUTES)
     site.type('upgrading', 'convert', 'h2')
-    site.type('upgrading', 'replace-gateways --end', 'h1')
-    await_handover(site, 4)
     site.type('upgrading', 'replace-gateways$', 'h1')
+    await_handover(site, 4)
+    site.type('upgrading', 'replace-gateways --end', 'h1')
     await_handover(site, 8)
 
     # A renewal of the certificates needs the same restarts.
