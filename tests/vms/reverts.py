@@ -71,7 +71,7 @@ def revert_snapshot(guest, array):
     migration.move(guest, moves.other_host(guest))
     guest.run('rmmod vmw_pvrdma; modprobe vmw_pvrdma')
     guest.gid_index()
-    want(not guest.succeeds(fabrics.connect_command(PATHS[0])),
+    want(not guest.succeeds(fabrics.connect_command(guest, PATHS[0])),
          'a reload of the driver has lifted the refusal')
     want(CAUSE in try_ctl('status').stdout, 'the status has no cause')
 
