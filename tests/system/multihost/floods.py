@@ -170,7 +170,8 @@ FLOODS = (
 # "transport" is in far-refusals.py.  "vm-leave" is a "disconnect" for each QP,
 # and "resume" succeeds once for a channel.  The others reach no other session.
 NOT_HERE = """transport vm-leave resume attrs lease cm-listen cm-lookup traffic
-    vm-state neighbour socket failed held-stream roce-denied roce-tap"""
+    vm-stale vm-state neighbour socket failed held-stream roce-denied
+    roce-tap"""
 
 
 def count_agents_fds():
