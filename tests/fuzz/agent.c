@@ -28,6 +28,7 @@
 #include "fuzz/fuzz.h"
 #include "openvswitch/json.h"
 #include "openvswitch/vlog.h"
+#include "sha1.h"
 #include "util.h"
 
 static char dir[] = "/tmp/pvrdma-fuzz-XXXXXX";
@@ -128,6 +129,10 @@ fuzz_agent_init(void)
     FUZZ_CHECK(!events_init());
     observers_init();
     FUZZ_CHECK(!registry_init(dir));
+
+    /* remove_dir() may write a state file, whose checksum needs libcrypto.
+     * Its first use registers its own handler, which must run after ours. */
+    sha1_bytes("", 0, (uint8_t[SHA1_DIGEST_SIZE]) { });
     atexit(remove_dir);
     return dir;
 }
