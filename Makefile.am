@@ -2,7 +2,7 @@
 # Copyright (c) 2026 The ovs-pvrdma authors.
 
 ACLOCAL_AMFLAGS = -I m4
-AM_CFLAGS = -std=gnu23 $(PV_WARNINGS) $(PV_SANITIZE)
+AM_CFLAGS = -std=gnu23 $(PV_ZEROING) $(PV_WARNINGS) $(PV_SANITIZE)
 AM_LDFLAGS = $(PV_SANITIZE)
 ARFLAGS = cr
 

@@ -53,6 +53,19 @@ AS_IF([LC_ALL=C grep -aqe '\.gnu\.lto_' -e '\.llvm\.lto' -e '^BC.\{2\}5' \
 AS_CASE([" $CC $CFLAGS $LDFLAGS"], [*" -flto"*],
   [AC_MSG_NOTICE([adding -fno-lto, since -flto defeats the linker's --wrap])
    CFLAGS="$CFLAGS -fno-lto"])
+
+# Our code and Open vSwitch's expect an initializer to clear all that it does
+# not name, also the rest of a union and padding: structures are hashed,
+# compared and sent whole.  clang does that by itself, and GCC by this flag.
+pv_zeroing=-fzero-init-padding-bits=all
+AC_COMPILE_IFELSE([AC_LANG_PROGRAM([], [return __clang__;])],
+  [PV_ZEROING=], [PV_ZEROING=$pv_zeroing])
+AC_SUBST([PV_ZEROING])
+ovs_gcc=$(LC_ALL=C grep -aom1 'GCC: ([[^)]]*) [[0-9]]*' \
+            "$OVSBUILDDIR/vswitchd/bridge.o" | sed -n '1s/.* //p')
+AS_IF([test "${ovs_gcc:-0}" -ge 15 \
+       && ! grep -qse "$pv_zeroing" "$OVSBUILDDIR/Makefile"],
+  [AC_MSG_ERROR([$OVSBUILDDIR: GCC $ovs_gcc built this Open vSwitch without $pv_zeroing, which leaves parts of its unions unset; build it again with that flag, as "./quickstart openvswitch DIR" does])])
 AC_SUBST([OVSDIR])
 AC_SUBST([OVSBUILDDIR])
 

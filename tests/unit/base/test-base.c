@@ -369,6 +369,60 @@ test_spinlock_is_left_to_waiters(void)
     CU_ASSERT(!pthread_join(thread, NULL));
 }
 
+/* Has padding after 'tag', and a union whose first member is the smaller. */
+struct sparse {
+    uint8_t tag;
+    union {
+        uint8_t small;
+        uint64_t large[4];
+    };
+};
+
+[[gnu::noinline]] static void
+dirty_stack(void)
+{
+    volatile uint8_t bytes[512];
+    for (size_t i = 0; i < sizeof bytes; i++) {
+        bytes[i] = 0xff;
+    }
+}
+
+[[gnu::noinline]] static int
+count_set_bytes(const volatile void *object, size_t size)
+{
+    int n = 0;
+    for (size_t i = 0; i < size; i++) {
+        n += ((const volatile uint8_t *) object)[i] != 0;
+    }
+    return n;
+}
+
+[[gnu::noinline]] static void
+check_initializers(uint8_t one)
+{
+    struct sparse named = { .tag = one, .small = one };
+    CU_ASSERT_EQUAL(count_set_bytes(&named, sizeof named), 2);
+
+    struct sparse assigned;
+    memset(&assigned, 0xff, sizeof assigned);
+    assigned = (struct sparse) { .tag = one, .large = { 0, 0, 0, one } };
+    CU_ASSERT_EQUAL(count_set_bytes(&assigned, sizeof assigned), 2);
+
+    union {
+        uint8_t small;
+        uint64_t large[4];
+    } zero = { 0 };
+    CU_ASSERT_EQUAL(count_set_bytes(&zero, sizeof zero), 0);
+}
+
+/* C does not promise this.  The compiler must, by configure's PV_ZEROING. */
+static void
+test_initializers_clear_unions_and_padding(void)
+{
+    dirty_stack();
+    check_initializers(1);
+}
+
 void
 test_add_base(void)
 {
@@ -385,4 +439,5 @@ test_add_base(void)
     CU_ADD_TEST(suite, test_copy_large_everywhere);
     CU_ADD_TEST(suite, test_copy_tail_every_alignment);
     CU_ADD_TEST(suite, test_spinlock_is_left_to_waiters);
+    CU_ADD_TEST(suite, test_initializers_clear_unions_and_padding);
 }
