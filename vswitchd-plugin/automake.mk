@@ -424,16 +424,24 @@ libpvrdma_agent_a_SOURCES = \
 	vswitchd-plugin/agent/report/usage.h \
 	vswitchd-plugin/agent/report/vm-health.c \
 	vswitchd-plugin/agent/report/vm-health.h \
+	vswitchd-plugin/agent/rules/cause.c \
+	vswitchd-plugin/agent/rules/cause.h \
 	vswitchd-plugin/agent/rules/far-rules.c \
 	vswitchd-plugin/agent/rules/far-rules.h \
+	vswitchd-plugin/agent/rules/frame.c \
+	vswitchd-plugin/agent/rules/frame.h \
 	vswitchd-plugin/agent/rules/half.c \
 	vswitchd-plugin/agent/rules/half.h \
+	vswitchd-plugin/agent/rules/outcome.c \
+	vswitchd-plugin/agent/rules/outcome.h \
 	vswitchd-plugin/agent/rules/pairs.c \
 	vswitchd-plugin/agent/rules/pairs.h \
 	vswitchd-plugin/agent/rules/rules.c \
 	vswitchd-plugin/agent/rules/rules.h \
 	vswitchd-plugin/agent/rules/switch-ports.c \
 	vswitchd-plugin/agent/rules/switch-ports.h \
+	vswitchd-plugin/agent/rules/trace-actions.c \
+	vswitchd-plugin/agent/rules/trace-actions.h \
 	vswitchd-plugin/agent/rules/trace-text.c \
 	vswitchd-plugin/agent/rules/trace-text.h \
 	vswitchd-plugin/agent/rules/tracer.c \
@@ -442,6 +450,8 @@ libpvrdma_agent_a_SOURCES = \
 	vswitchd-plugin/agent/rules/verdict.h \
 	vswitchd-plugin/agent/rules/vswitchd.c \
 	vswitchd-plugin/agent/rules/vswitchd.h \
+	vswitchd-plugin/agent/rules/walk.c \
+	vswitchd-plugin/agent/rules/walk.h \
 	vswitchd-plugin/agent/stream/attempt-window.c \
 	vswitchd-plugin/agent/stream/attempt-window.h \
 	vswitchd-plugin/agent/stream/dial.c \

@@ -2,62 +2,70 @@
  * Copyright (c) 2026 The ovs-pvrdma authors.
  */
 
-/* What ovs-vswitchd answers to dpif/show and to ofproto/trace.
+/* What ovs-vswitchd answers to dpif/show and to the steps of a walk.
  *
- * An input is the two texts, with a null byte between them. */
+ * An input is those texts, with null bytes between them.  The last one answers
+ * all further steps. */
 
 #include <config.h>
 
 #include "fuzz/fuzz.h"
 
-#include "agent/rules/half.h"
 #include "agent/rules/switch-ports.h"
+#include "agent/rules/walk.h"
+#include "packets.h"
 #include "util.h"
 
-/* Judges 'text' for 'q', and asks for the way back by its result. */
+/* A hash makes up to 256 rounds, and a guess twice as many. */
+#define MAX_CALLS (2 * 256 * WALK_MAX_STEPS)
+
 static void
-judge(struct half_question *q, const struct switch_ports *ports,
-      const char *text)
+walk_by(const struct half_question *q, const struct switch_ports *ports,
+        const char *text, const char *end, struct walk_result *result)
 {
-    struct frame sent = { .vlan = 0 };
-    struct departure departure;
-    struct trace_text trace;
-    struct half_call call;
-    struct half half;
+    struct walk *walk = walk_create();
+    bool has_actions = false;
 
-    trace_text_parse(text, &sent, &trace);
-    half_judge(q, ports, &trace, &half, &departure);
-    FUZZ_CHECK(half.finding != FINDING_PASS
-               || (!trace.is_unreadable
-                   && (trace.n_outputs || trace.is_normal)));
-    trace_text_uninit(&trace);
-
-    const struct half_question back = {
-        .from = q->to, .to = q->from, .own = &departure,
-        .peers = &departure.crossing,
-        .flood = trace.began_misled ? &trace.misled_frame : NULL,
-    };
-    half_call_init(&call);
-    half_ask(&back, ports, &call, &sent, &half);
-    half_call_uninit(&call);
+    for (int n = 0; walk_next(walk, q, ports, result); n++) {
+        FUZZ_CHECK(n < MAX_CALLS);
+        walk_take(walk, q, ports, text, "");
+        has_actions = has_actions || strstr(text, "\nDatapath actions: ");
+        text = strchr(text, '\0') < end ? strchr(text, '\0') + 1 : text;
+    }
+    FUZZ_CHECK(result->half.finding != FINDING_PASS || has_actions);
+    walk_destroy(walk);
 }
 
 int
 LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct half_question q = {
-        .from = { .port = "a", .companion = "tap", .is_local = true },
-        .to = { .port = "b" },
+        .from = { .port = "a", .companion = "tap", .is_local = true,
+                  .address = in6_addr_mapped_ipv4(htonl(0x0a090001)) },
+        .to = { .port = "b",
+                .address = in6_addr_mapped_ipv4(htonl(0x0a090002)) },
     };
     char *show = xmemdup0((const char *) data, size);
     const char *text = show + MIN(strlen(show) + 1, size);
+    struct walk_result out, result;
+    const struct shash_node *node;
     struct switch_ports ports;
 
     switch_ports_init(&ports, show);
-    judge(&q, &ports, text);
+    SHASH_FOR_EACH (node, &ports.by_name) {
+        ((struct switch_port *) node->data)->is_switched = true;
+    }
+    walk_by(&q, &ports, text, show + size, &out);
+
+    const struct half_question back = {
+        .from = q.to, .to = q.from, .own = &out.departure,
+        .peers = &out.departure.crossing,
+    };
+    walk_by(&back, &ports, text, show + size, &result);
+
     q.to.is_local = true;
     q.to.companion = "eth0";
-    judge(&q, &ports, text);
+    walk_by(&q, &ports, text, show + size, &result);
     switch_ports_uninit(&ports);
     free(show);
     return 0;

@@ -148,16 +148,29 @@ def trace():
             b'    eth0 2/2: (system)\n'
             b'    t 3/3: (geneve: remote_ip=10.0.0.2)\0')
     option = b'{class=0x102,type=0x80,len=4,0x10002}'
-    for actions in (
-            b'push_vlan(vid=5,pcp=0),2,pop_vlan,hash(l4(0)),recirc(0x2)',
-            b'ct(zone=1),recirc(0x1)\nrecirc(0x1) - resume\nDatapath actions: '
-            b'check_pkt_len(size=9,gt(drop),le(set(eth(dst=2:0:0:0:0:1)),2))',
-            b'set(tunnel(tun_id=0x1,dst=10.0.0.2,geneve(%b))),3' % option,
-            b'clone(tnl_push(tnl_port(3),header(ipv4(src=10.0.0.1,dst=10.0.0.2'
-            b'),geneve(vni=0x1,options(%b)))),2)' % option):
-        for step in b'NORMAL\n     -> learned port', b'output:3':
-            yield (show + b'bridge("br0")\n 0. ip, priority 1\n    ' + step
-                   + b'\nDatapath actions: ' + actions)
+
+    def step(lines, actions):
+        return (b'bridge("br0")\n 0. ip, priority 1\n    ' + lines
+                + b'\nFinal flow: \nMegaflow: dp_hash=0/0x1\n'
+                b'Datapath actions: ' + actions)
+
+    fork = step(
+        b'set_field:0x1->tun_id\n    ct(commit,table=1)\n    '
+        b'nat(src=10.0.0.9:7)\n     -> will be resumed at table 1.',
+        b'ct(commit,zone=1,mark=0x1,nat(src=10.0.0.9:7)),recirc(0x1)\n=\n'
+        b'recirc(0x1)\nFlow: reg0=0x1\nMegaflow: tun_id=0x1')
+    for last in (
+            step(b'clone(mod_vlan_vid:5,output:2)\n    mod_vlan_vid:5\n'
+                 b'    output:2', b'push_vlan(vid=5,pcp=0),2,pop_vlan'),
+            step(b'load:0x1->NXM_OF_IP_TTL[]\n    FLOOD',
+                 b'check_pkt_len(size=9,gt(drop),le(set(ipv4(ttl=1)),2))'),
+            step(b'output:3', b'set(tunnel(tun_id=0x1,dst=10.0.0.2,'
+                 b'geneve(%b))),3' % option),
+            step(b'output:3', b'clone(tnl_push(tnl_port(3),header(ipv4('
+                 b'src=10.0.0.1,dst=10.0.0.2),geneve(vni=0x1,options(%b)))),2)'
+                 % option)):
+        for first in fork, step(b'NORMAL\n     -> learned port', b'drop'):
+            yield show + first + b'\0' + last
 
 
 def companion():

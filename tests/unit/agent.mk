@@ -34,7 +34,8 @@ tests_unit_test_agent_SOURCES = \
 	tests/unit/agent/test-ticket.c \
 	tests/unit/agent/test-uplink-options.c \
 	tests/unit/agent/test-text.c \
-	tests/unit/agent/test-value.c
+	tests/unit/agent/test-value.c \
+	tests/unit/agent/test-walk.c
 tests_unit_test_agent_LDADD = $(AGENT_UNIT_LIBS)
 
 # Plays two endpoints, and the rest of their agents.

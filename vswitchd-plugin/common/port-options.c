@@ -106,6 +106,7 @@ parse_ip(const struct port_option *option OVS_UNUSED, const char *value,
                               PORT_OPTIONS_MAX_IPS);
         }
         if (!error) {
+            o->prefixes[o->n_ips] = value_get_prefix(s);
             o->ips[o->n_ips++] = ip;
         }
         if (!error && !o->dhcp_address && IN6_IS_ADDR_V4MAPPED(&ip)) {

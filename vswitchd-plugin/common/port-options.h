@@ -55,6 +55,7 @@ struct port_options {
     bool has_router_mac;        /* Is 'router_mac' given? */
     struct eth_addr router_mac; /* Of the guest's next hop to other subnets. */
     struct in6_addr ips[PORT_OPTIONS_MAX_IPS];  /* IPv4 as ::ffff:a.b.c.d. */
+    int16_t prefixes[PORT_OPTIONS_MAX_IPS];     /* Lengths; -1: not given. */
     size_t n_ips;
     bool rocev1;                /* Type of the GIDs. */
     unsigned int hw_version;    /* VM hardware version, 13 or more. */

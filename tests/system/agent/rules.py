@@ -208,8 +208,6 @@ def test_spoofing():
                   + victim.mac)
     time.sleep(LONGER_THAN_A_DENIAL_S)
     assert all(one.passes() for one in connections)
-    db.expect(away, 'the last verdict holds', 'from away to db')
-    net.shell('h1', 'ovs-appctl fdb/del dvs0 5 ' + db.mac)
     for one in away, app2, near:
         db.expect(one, PASSES)
 

@@ -421,8 +421,7 @@ rule_network(struct path_query *q, struct path_decision *d)
         d->dst = NULL;
         return refuse(q, d, PORT_ANSWER_REFUSED,
                       "the network's rules do not allow this peer",
-                      "RoCEv2 is dropped %s (allow UDP port 4791, or set "
-                      "options:router-mac behind a router)", why);
+                      "RoCEv2 is dropped %s", why);
     }
     if (!why[0]) {
         found(q, "RoCEv2 passes %s", src->has_companion && dst->has_companion

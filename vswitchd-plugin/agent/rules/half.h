@@ -13,23 +13,21 @@
  * its ingress ACLs.  It begins with the headers that the sender's switch made,
  * on the port by which the receiver's own packets leave.
  *
- * The action NORMAL goes by a table of MACs, which any guest can fill with
- * lies.  Where that leads a packet astray, a second trace floods it by hand,
- * as the bridge would with an empty table.  So a guest can neither hide a
- * later bridge's drop, nor fake one.
- *
- * Place: tracer.c has it word each question and judge each answer.  Pure. */
+ * Place: walk.c follows the packet from the starts that are found here.  Pure.
+ */
 
 #include <netinet/in.h>
 
-#include "agent/rules/trace-text.h"
+#include "agent/rules/cause.h"
+#include "agent/rules/frame.h"
 #include "agent/rules/verdict.h"
-#include "openvswitch/dynamic-string.h"
 
+struct switch_port;
 struct switch_ports;
 
 struct half {
     enum finding finding;
+    enum cause cause;
     char why[160];              /* Unless it passes. */
 };
 
@@ -44,12 +42,16 @@ struct crossing {
 };
 
 bool crossing_equals(const struct crossing *, const struct crossing *);
+bool crossing_has_medium(const struct crossing *);
 
 /* A crossing, with what only the sender's host needs. */
 struct departure {
     struct crossing crossing;
-    char ports[N_MEDIA][64];    /* Interfaces. */
-    struct in6_addr local, remote;      /* The tunnel's ends. */
+    struct uplink_port {
+        char name[64];
+        char bridge[64];
+        ofp_port_t ofport;
+    } ports[N_MEDIA];
 };
 
 /* One of the two guests. */
@@ -58,36 +60,42 @@ struct half_end {
     const char *companion;      /* NULL if it has none on this host. */
     bool is_local;
     struct eth_addr mac;
-    const struct eth_addr *router;      /* Its options:router-mac, or NULL. */
     struct in6_addr address;
-    struct in6_addr tunnel;     /* Where its host's tunnels end, or zeros. */
     uint16_t vlan;
+
+    /* On this host. */
+    const struct eth_addr *router;      /* Its options:router-mac, or NULL. */
+    bool is_off_link;           /* Is the other guest outside its prefix? */
+    bool knows_prefix;          /* Else 'is_off_link' is a guess. */
+
+    /* On another one. */
+    struct in6_addr tunnel;     /* Where OVN's tunnels end there, or zeros. */
 };
 
 struct half_question {
     struct half_end from, to;
-    bool by_router;             /* Outward: it goes to 'from.router'. */
 
     /* How this host's guest reached the other one last, or NULL. */
     const struct departure *own;
-    const struct crossing *peers;       /* Inward: how the packet comes. */
-    const struct frame *flood;  /* The last trace's 'misled_frame', or NULL. */
+
+    /* How the other guest's packets leave their host, or NULL.  An inward half
+     * needs both. */
+    const struct crossing *peers;
+    bool is_tunnel_astray;      /* Its tunnel ends at no address of ours. */
 };
 
-/* A command of ovs-vswitchd. */
-struct half_call {
-    const char *command;
-    struct ds arguments[3];
-    size_t n_arguments;
+/* Where a packet enters this host's switch. */
+struct half_start {
+    const struct switch_port *port;     /* NULL: at no port of 'bridge'. */
+    const char *bridge;
+    struct frame frame;
 };
 
-void half_call_init(struct half_call *);
-void half_call_uninit(struct half_call *);
+size_t half_find_starts(const struct half_question *,
+                        const struct switch_ports *, bool by_router,
+                        struct half_start[N_MEDIA], struct half *);
+bool half_is_wireless(const struct half_question *);
 
-bool half_ask(const struct half_question *, const struct switch_ports *,
-              struct half_call *, struct frame *sent, struct half *);
-void half_judge(const struct half_question *, const struct switch_ports *,
-                const struct trace_text *, struct half *, struct departure *);
 void half_set(struct half *, enum finding, const char *format, ...)
     OVS_PRINTF_FORMAT(3, 4);
 

@@ -14,6 +14,7 @@
 #include "agent/cluster/remote-ports.h"
 #include "agent/port/registry.h"
 #include "agent/rules/vswitchd.h"
+#include "agent/rules/walk.h"
 #include "agent/util/history.h"
 #include "base/text.h"
 #include "hash.h"
@@ -55,6 +56,15 @@ probe_schedule(struct probe *probe, enum probe_queue queue, long long int due)
     heap_insert(probe->queue, &probe->node,
                 ~((uint64_t) due << 20 | (order++ & 0xfffff)));
     poll_timer_wait_until(due);
+}
+
+/* Gives up the walk under way, and begins another one soon. */
+void
+probe_restart(struct probe *probe)
+{
+    walk_destroy(probe->walk);
+    probe->walk = NULL;
+    probe_schedule(probe, PROBE_URGENT, time_msec());
 }
 
 static struct probe *
@@ -125,6 +135,7 @@ find_worst(struct pair *pair)
     enum finding worst = FINDING_PASS;
 
     pair->why[0] = '\0';
+    pair->cause = CAUSE_NONE;
     for (int i = 0; i < (far < 0 ? 2 : 4); i++) {
         int sender = i % 2;
         bool is_own = (i < 2) == (sender != far);
@@ -134,6 +145,7 @@ find_worst(struct pair *pair)
         if (half->finding > worst
             && (is_own || pair->ends[far].has_companion)) {
             worst = half->finding;
+            pair->cause = half->cause;
             snprintf(pair->why, sizeof pair->why, "from %s to %s%s%s: %s",
                      pair->ends[sender].port, pair->ends[!sender].port,
                      is_own ? "" : " on host ",
@@ -310,6 +322,7 @@ start_over(struct pair *pair)
         struct probe *probe = &pair->probes[i];
 
         probe_stop(probe);
+        walk_destroy(probe->walk);
         *probe = (struct probe) { .pair = pair, .sender = i };
         half_set(&probe->half, FINDING_UNKNOWN,
                  "ovs-vswitchd has not answered");
@@ -385,6 +398,7 @@ pair_destroy(struct pair *pair)
 {
     for (int i = 0; i < 2; i++) {
         probe_stop(&pair->probes[i]);
+        walk_destroy(pair->probes[i].walk);
         free(pair->ends[i].port);
         free(pair->ends[i].host);
     }

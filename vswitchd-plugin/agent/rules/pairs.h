@@ -54,11 +54,7 @@ struct probe {
     struct heap *queue;         /* NULL while the switch is asked. */
     long long int due;
 
-    /* For tracer.c. */
-    struct frame sent;
-    bool by_router;
-    bool is_second_try;         /* It dropped with the other 'by_router'. */
-    bool floods;                /* It was misled, with the headers 'sent'. */
+    struct walk *walk;          /* The one under way, or NULL. */
 };
 
 struct pair {
@@ -67,6 +63,7 @@ struct pair {
     struct pair_end ends[2];    /* In the order of the ports' names. */
     struct verdict verdict;
     char why[200];              /* The worst finding, and whose it is. */
+    enum cause cause;           /* Of that finding. */
 
     struct probe probes[2];     /* By the sending end. */
     bool has_departure;
@@ -112,6 +109,7 @@ void pair_note_news(struct pair *);
 struct pair *pairs_take_news(void);
 
 void probe_schedule(struct probe *, enum probe_queue, long long int due);
+void probe_restart(struct probe *);
 struct probe *probes_take(enum probe_queue, long long int now);
 long long int probes_get_due(enum probe_queue);
 

@@ -6,6 +6,7 @@
 #include "agent/rules/rules.h"
 
 #include <limits.h>
+#include <stdio.h>
 #include <string.h>
 
 #include "agent/cluster/remote-hosts.h"
@@ -14,6 +15,7 @@
 #include "agent/rules/far-rules.h"
 #include "agent/rules/pairs.h"
 #include "agent/rules/tracer.h"
+#include "base/text.h"
 #include "common/ovs-compat.h"
 #include "common/value.h"
 #include "openvswitch/poll-loop.h"
@@ -25,6 +27,22 @@
 #define AGE_MS 30000
 
 static long long int age_at;
+
+/* Returns the finding of 'pair' with its remedy, until the next call.  That
+ * leaves room for the words that a refusal puts before it. */
+static const char *
+explain(const struct pair *pair)
+{
+    static char text[232];
+    const char *remedy = cause_get_words(pair->cause)->remedy;
+
+    if (pair->verdict.value != PATH_VERDICT_DENIED && !pair->cause) {
+        return pair->why;
+    }
+    text_copy(text, pair->why, sizeof text - strlen(remedy) - strlen(" ()"));
+    snprintf(strchr(text, '\0'), sizeof text - strlen(text), " (%s)", remedy);
+    return text;
+}
 
 static enum path_verdict
 judge(const struct path_port *src, const uint8_t *src_gid,
@@ -55,7 +73,7 @@ judge(const struct path_port *src, const uint8_t *src_gid,
         return PATH_VERDICT_NONE;
     }
     pair_use(pair);
-    *whyp = pair->why;
+    *whyp = explain(pair);
     return pair->verdict.value;
 }
 
@@ -156,6 +174,12 @@ pair_to_json(const struct pair *pair, int own)
     json_object_put_string(json, "verdict", words[pair->verdict.value]);
     if (pair->why[0]) {
         json_object_put_string(json, "reason", pair->why);
+    }
+    if (pair->cause) {
+        const struct cause_words *cause = cause_get_words(pair->cause);
+
+        json_object_put_string(json, "cause", cause->keyword);
+        json_object_put_string(json, "remedy", cause->remedy);
     }
     if (port->policy.ignores_rules) {
         json_object_put(json, "ignored", json_boolean_create(true));

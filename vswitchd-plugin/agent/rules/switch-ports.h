@@ -7,10 +7,10 @@
 /* The Ethernet ports of this host's ovs-vswitchd.
  * ===============================================
  *
- * A trace names ports by their numbers in the datapath.  The answer to
- * dpif/show has those, and the database tells what each port is for.
+ * A trace names ports by their numbers in OpenFlow and in the datapath.  The
+ * answer to dpif/show has those, and the database tells what each port is for.
  *
- * Place: tracer.c makes it anew about once a second; half.c reads it.  Pure.
+ * Place: tracer.c makes it anew about once a second; a walk reads it.  Pure.
  *
  * Life cycle: switch_ports_init(), switch_ports_describe() for each bridge,
  * switch_ports_uninit(). */
@@ -19,11 +19,12 @@
 #include <stdint.h>
 
 #include "openvswitch/hmap.h"
+#include "openvswitch/list.h"
 #include "openvswitch/shash.h"
+#include "openvswitch/types.h"
 
 struct ovsdb_idl;
 struct ovsrec_bridge;
-struct sset;
 
 /* How likely it is that a port leads to other hosts, the least first. */
 enum switch_port_kind {
@@ -34,29 +35,41 @@ enum switch_port_kind {
 };
 
 struct switch_port {
-    struct hmap_node node;      /* In 'by_number', unless it is a patch. */
+    struct hmap_node node;      /* In 'by_ofport'. */
+    struct ovs_list list_node;  /* In its bridge's 'ports'. */
+    struct switch_bridge *bridge;
     char name[64];
-    char bridge[64];
-    char datapath[32];          /* Its type: "system", "netdev". */
-    uint32_t ofport;
+    ofp_port_t ofport;
     uint32_t number;            /* In the datapath; tunnels share theirs. */
     enum switch_port_kind kind;
-    struct in6_addr remote;     /* Of a tunnel; zeros: the flows set it. */
-    bool is_patch;              /* It has no 'number'. */
-    bool is_trunk;              /* Its guest must tag its frames. */
+    char peer[64];              /* Of a patch port, which has no 'number'. */
     bool is_bonded;
     bool is_live;               /* Its link and LACP are up. */
 
+    /* For a tunnel. */
+    struct in6_addr remote;     /* Zeros: the flows set it. */
+    char tunnel_kind[24];       /* "geneve", or with its port "vxlan:4790". */
+
     /* For the action NORMAL. */
+    bool is_switched;           /* The database has it, but not as a mirror's
+                                 * output. */
     unsigned long *vlans;       /* Those that it carries; NULL: all. */
     uint16_t native_vlan;       /* Of the frames that come without a tag. */
     uint16_t untagged_vlan;     /* Of those that leave so. */
+    bool adds_tag;              /* Also to a frame that has one. */
+    bool is_trunk;              /* Its guest must tag its frames. */
+};
+
+struct switch_bridge {
+    char name[64];
+    char datapath[32];          /* Its type: "system", "netdev". */
+    struct ovs_list ports;
 };
 
 struct switch_ports {
+    struct shash bridges;       /* Contains "struct switch_bridge"s. */
     struct shash by_name;       /* Contains "struct switch_port"s. */
-    struct hmap by_number;
-    uint8_t mirror_vlans[4096 / 8];
+    struct hmap by_ofport;
     uint32_t controllers;       /* Changes when an ovn-controller starts. */
 };
 
@@ -67,14 +80,19 @@ void switch_ports_describe(struct switch_ports *,
                            const struct ovsrec_bridge *);
 void switch_ports_uninit(struct switch_ports *);
 
+const struct switch_port *switch_ports_lookup(const struct switch_ports *,
+                                              const char *name);
 const struct switch_port *switch_ports_find(const struct switch_ports *,
-                                            const char *datapath,
-                                            uint32_t number,
-                                            const struct in6_addr *remote);
-const struct switch_port *switch_ports_find_bond(const struct switch_ports *,
-                                                 const struct sset *bridges);
+                                            const char *bridge, ofp_port_t);
+const struct switch_port *switch_ports_find_entry(const struct switch_ports *,
+                                                  const char *from, ofp_port_t,
+                                                  const char *to);
 bool switch_ports_have_tunnel(const struct switch_ports *,
                               const struct in6_addr *remote);
-bool switch_ports_mirror_to(const struct switch_ports *, uint16_t vlan);
+
+typedef bool switch_port_test(const struct switch_port *, const void *aux);
+bool switch_ports_lead_to(const struct switch_ports *, const char *bridge,
+                          ofp_port_t entry, switch_port_test *,
+                          const void *aux);
 
 #endif /* agent/rules/switch-ports.h */

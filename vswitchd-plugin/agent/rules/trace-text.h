@@ -4,65 +4,82 @@
 #ifndef AGENT_RULES_TRACE_TEXT_H
 #define AGENT_RULES_TRACE_TEXT_H 1
 
-/* The answer to ofproto/trace.
- * ============================
+/* The OpenFlow lines of a trace.
+ * ==============================
  *
- * Where a packet leaves is read from the lines "Datapath actions:" alone.  The
- * lines of the OpenFlow tables only explain a packet that does not arrive.
+ * They tell what the flows do with the packet itself.  Left out is all that
+ * happens to a mirror's copy, to a packet that check_pkt_larger finds large,
+ * within a tunnel's underlay, and after the action NORMAL, whose table of MACs
+ * any guest can fill with lies.  A remark counts only for its own action.
  *
- * Place: tracer.c parses, half.c judges.  Pure.
+ * The switch prints the headers neither at a patch port nor at NORMAL, so they
+ * are followed here.  walk.c believes an output or a fork only if the
+ * datapath's actions have it too, with the same headers.
  *
- * Trust: the text is the local ovs-vswitchd's, of any version.  An action that
- * is not known here makes the whole trace unreadable. */
+ * Place: walk.c.  Pure.
+ *
+ * Trust: the text is the local ovs-vswitchd's, of any version. */
 
-#include <netinet/in.h>
 #include <stddef.h>
-#include <stdint.h>
 
-#include "openvswitch/types.h"
-#include "sset.h"
+#include "agent/rules/frame.h"
 
-/* The headers of a packet that the other host's switch sees. */
-struct frame {
-    struct eth_addr src, dst;
-    uint16_t vlan;              /* 0: no tag. */
-    uint16_t option_class;      /* Of its Geneve option; 0: it has none. */
-    uint8_t option_type;
-    uint32_t option;
-    uint64_t key;               /* Of its tunnel. */
+struct switch_ports;
+
+enum trace_event_type {
+    TRACE_BRIDGE,               /* The packet enters a bridge's tables. */
+    TRACE_OUTPUT,               /* To 'port'. */
+    TRACE_ABSENT,               /* The same, but there is no such port. */
+    TRACE_BLOCKED,              /* The same, but a spanning tree blocks it. */
+    TRACE_NORMAL,               /* Its checks of the input port have passed. */
+    TRACE_FORK,                 /* It goes on after the connection tracker. */
+    TRACE_CONTROLLER,           /* A controller is to decide. */
+    TRACE_NEIGHBOUR,            /* OVN asks for the next hop's MAC. */
 };
 
-/* In place of a datapath port: the member of a bond that a hash chooses. */
-#define TRACE_BOND UINT32_MAX
+/* The headers at one point of a trace.  An address that the connection tracker
+ * has translated is hidden from the flows until the packet recirculates. */
+struct trace_headers {
+    struct flow seen;           /* By the flows. */
+    struct flow real;
+};
 
-struct trace_output {
-    uint32_t port;              /* Of the datapath. */
-    struct frame frame;
-    struct in6_addr local;      /* The tunnel's ends, or zeros.  They count */
-    struct in6_addr remote;     /* only if 'port' is a tunnel's. */
+struct trace_event {
+    enum trace_event_type type;
+    char bridge[64];
+    struct trace_headers headers;
+
+    /* OFPP_ALL: the text does not tell which. */
+    ofp_port_t port;
+
+    /* For TRACE_BRIDGE: the last flow that the packet meets there. */
+    char flow[112];             /* "table 0, priority 100: ip,nw_src=...". */
+    bool is_miss;               /* It is none: table 0 has no match. */
+
+    /* For TRACE_NORMAL and TRACE_FORK. */
+    bool is_first_bridge;       /* The packet has crossed no patch port. */
+    char *tunnel_actions;       /* That have set a tunnel's fields; each ends
+                                 * in a comma.  A fork's flow may lack them. */
+
+    /* For TRACE_FORK. */
+    int table;
+    uint32_t recirc_id;
+    char *pipeline;             /* ",reg0=0x5,metadata=0x1" and the like. */
 };
 
 struct trace_text {
-    struct trace_output *outputs;
-    size_t n_outputs, allocated;
-    bool is_unreadable;
-    bool has_outage;            /* A link, a neighbour or a port is missing. */
-    struct sset normal_bridges; /* Those that ran the action NORMAL. */
+    struct trace_event *events;
+    size_t n_events, allocated;
 
-    /* The last flow that the packet met. */
-    char bridge[64];
-    char flow[112];             /* "table 0, priority 100: ip,nw_src=...". */
-    bool is_miss;               /* It is none: table 0 has no match. */
-    bool is_normal;             /* It ran NORMAL... */
-    bool is_misled;             /* ...which went by a MAC table or a bond. */
-
-    /* The same happened on the first bridge, whatever came after it. */
-    bool began_misled;
-    struct frame misled_frame;  /* As that bridge's flows had made it. */
+    const char *actions;        /* After "Datapath actions: ", or NULL. */
+    uint32_t hash_mask;         /* The bits of dp_hash that have counted. */
+    bool has_failed;            /* The switch would drop the packet. */
+    bool lacks_stack;           /* An action has popped an empty stack. */
+    bool is_incomplete;         /* 'events' lacks some. */
 };
 
-void trace_text_parse(const char *text, const struct frame *sent,
-                      struct trace_text *);
+void trace_text_parse(const char *text, const struct trace_headers *sent,
+                      const struct switch_ports *, struct trace_text *);
 void trace_text_uninit(struct trace_text *);
 
 #endif /* agent/rules/trace-text.h */

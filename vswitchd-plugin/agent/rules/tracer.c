@@ -14,9 +14,12 @@
 #include "agent/rules/pairs.h"
 #include "agent/rules/switch-ports.h"
 #include "agent/rules/vswitchd.h"
+#include "agent/rules/walk.h"
+#include "common/source-address.h"
+#include "common/value.h"
 #include "coverage.h"
-#include "openvswitch/dynamic-string.h"
 #include "openvswitch/poll-loop.h"
+#include "packets.h"
 #include "timeval.h"
 #include "util.h"
 #include "vswitch-idl.h"
@@ -25,7 +28,15 @@ COVERAGE_DEFINE(rules_trace);
 
 #define ROUTINE_MS 1000         /* Between two traces of a probe... */
 #define ASKING_MS 100           /* ...and while a guest waits for the first. */
-#define TRACE_US 3500           /* The pause that each trace earns. */
+
+/* The pause that a walk earns.  A long answer earns more, so that no flows can
+ * make the traces keep ovs-vswitchd busy. */
+#define WALK_US 3500
+#define BYTES_PER_US 8
+
+/* For so much the pauses may be put off: to begin a walk, and to go on. */
+#define BEGIN_CREDIT_US 20000
+#define STEP_CREDIT_US 200000
 
 #define NO_SWITCH "ovs-vswitchd does not run"
 
@@ -40,7 +51,7 @@ static struct ovsdb_idl *idl;
 static struct switch_ports ports;
 static long long int ports_read_at = LLONG_MIN;
 static struct shash dumps = SHASH_INITIALIZER(&dumps);  /* By bridge. */
-static long long int next_batch_at;
+static long long int paused_until_us;
 static const char *why_away = NO_SWITCH;        /* NULL: it forwards. */
 
 void
@@ -61,6 +72,31 @@ tracer_destroy(void)
 
 /* Questions. */
 
+/* A guest sends to its router what is outside the prefixes of its addresses.
+ * If the sending one has none, the usual length is guessed. */
+static void
+describe_link(const struct port_options *o, const struct in6_addr *peer,
+              struct half_end *out)
+{
+    bool is_ipv4 = IN6_IS_ADDR_V4MAPPED(peer);
+
+    out->is_off_link = !IN6_IS_ADDR_LINKLOCAL(peer);
+    out->knows_prefix = !out->is_off_link;
+    for (size_t i = 0; i < o->n_ips; i++) {
+        int length = o->prefixes[i] >= 0 ? o->prefixes[i] : is_ipv4 ? 24 : 64;
+        struct in6_addr mask = ipv6_create_mask(length + (is_ipv4 ? 96 : 0));
+        struct in6_addr differences = ipv6_addr_bitxor(&o->ips[i], peer);
+
+        if (IN6_IS_ADDR_V4MAPPED(&o->ips[i]) != is_ipv4) {
+            continue;
+        }
+        differences = ipv6_addr_bitand(&differences, &mask);
+        out->is_off_link &= ipv6_addr_is_set(&differences);
+        out->knows_prefix |= o->prefixes[i] >= 0
+                             && ipv6_addr_equals(&o->ips[i], &out->address);
+    }
+}
+
 static void
 describe_end(const struct pair *pair, int i, struct half_end *out)
 {
@@ -76,9 +112,38 @@ describe_end(const struct pair *pair, int i, struct half_end *out)
         out->router = port->options.has_router_mac ? &port->options.router_mac
                                                    : NULL;
         out->vlan = port->vlan;
+        describe_link(&port->options, &pair->ends[!i].address, out);
     } else if (remote) {
         out->tunnel = remote->tunnel;
     }
+}
+
+/* Returns the address from which the kernel would reach 'ip', or zeros. */
+static struct in6_addr
+find_source(const struct in6_addr *ip)
+{
+    char text[INET6_ADDRSTRLEN];
+
+    value_format_ip(ip, text);
+    return source_address_get_default(&in6addr_any, text);
+}
+
+/* Does the other host's tunnel end at an address that is not this host's? */
+static bool
+is_tunnel_astray(const struct pair *pair, const char *own_port)
+{
+    const struct in6_addr *end
+        = &pair->crossing.frames[MEDIUM_TUNNEL].tunnel.remote;
+    const struct port *port = registry_lookup(own_port);
+
+    if (!ipv6_addr_is_set(end) || (port && ipv6_addr_equals(end, &port->tunnel))
+        || ipv6_addr_equals(end, &pair->departure.crossing
+                                      .frames[MEDIUM_TUNNEL].tunnel.local)) {
+        return false;
+    }
+
+    struct in6_addr source = find_source(end);
+    return !ipv6_addr_equals(&source, end);
 }
 
 /* Fills '*q'.  Returns false, and fills '*half', if 'probe' needs no trace. */
@@ -104,10 +169,9 @@ make_question(const struct probe *probe, struct half_question *q,
     }
     describe_end(pair, probe->sender, &q->from);
     describe_end(pair, !probe->sender, &q->to);
-    q->by_router = probe->by_router && q->from.router;
     q->own = pair->has_departure ? &pair->departure : NULL;
-    q->peers = &pair->crossing;
-    q->flood = probe->floods ? &probe->sent : NULL;
+    q->peers = pair->has_crossing ? &pair->crossing : NULL;
+    q->is_tunnel_astray = from->host && is_tunnel_astray(pair, to->port);
     return true;
 }
 
@@ -122,11 +186,13 @@ finish(struct probe *probe, struct half *half)
 
     half->finding = drop_timer_confirm(&probe->timer, half->finding, now);
     if (half->finding != probe->half.finding || !pair->is_heard
+        || half->cause != probe->half.cause
         || strcmp(half->why, probe->half.why) != 0) {
         pair_note_news(pair);
     }
     probe->half = *half;
-    probe->is_second_try = probe->floods = false;
+    walk_destroy(probe->walk);
+    probe->walk = NULL;
     pair_update(pair);
 
     if (probe->timer.is_running && !was_dropping) {
@@ -169,82 +235,98 @@ get_dump(const char *bridge)
     return dump->valid_until == LLONG_MAX ? NULL : dump;
 }
 
-/* Looks further into a drop.  Returns true if that needs another trace. */
+/* Makes the drop '*half' an outage if 'bridge' has no flows.  Returns false if
+ * that is yet to be found out. */
 static bool
-doubt_drop(struct probe *probe, const struct half_question *q,
-           const struct trace_text *t, struct half *half)
+doubt_drop(struct probe *probe, const char *bridge, struct half *half)
 {
-    if (t->is_miss && probe->pair->verdict.value != PATH_VERDICT_DENIED) {
-        const struct flow_dump *dump = get_dump(t->bridge);
+    const struct flow_dump *dump = get_dump(bridge);
 
-        if (!dump) {
-            return true;
-        }
-        if (!dump->has_flows) {
-            half_set(half, FINDING_UNKNOWN, "bridge %s has no flows",
-                     t->bridge);
-            drop_timer_note_restart(&probe->timer, false, time_msec());
-            return false;
-        }
+    if (dump && !dump->has_flows) {
+        half_set(half, FINDING_UNKNOWN, "bridge %s has no flows", bridge);
+        drop_timer_note_restart(&probe->timer, false, time_msec());
     }
-    if (q->from.router && !probe->is_second_try) {
-        probe->is_second_try = true;
-        probe->by_router = !probe->by_router;
-        return true;
-    }
-    return false;
+    return dump;
 }
 
 /* Both inward halves depend on how the outward one leaves. */
 static void
-note_departure(struct probe *probe, const struct departure *d)
+note_departure(struct probe *probe, struct departure *d)
 {
+    struct frame_tunnel *t = &d->crossing.frames[MEDIUM_TUNNEL].tunnel;
     struct pair *pair = probe->pair;
+
+    /* The kernel's datapath leaves the source to the routes. */
+    if (d->crossing.takes[MEDIUM_TUNNEL] && !ipv6_addr_is_set(&t->local)) {
+        t->local = find_source(&t->remote);
+    }
+
     bool is_new = probe->half.finding != FINDING_PASS
                   || !crossing_equals(&pair->departure.crossing, &d->crossing);
-
     pair->departure = *d;
     pair->has_departure = true;
     if (is_new) {
         pair_note_news(pair);
-        probe_schedule(&pair->probes[!probe->sender], PROBE_URGENT,
-                       time_msec());
+        probe_restart(&pair->probes[!probe->sender]);
     }
 }
 
 static void
-take_trace(void *probe_, const char *text, const char *error)
+take_result(struct probe *probe, const struct half_question *q,
+            struct walk_result *r)
+{
+    if (r->half.finding == FINDING_DROP && r->bare_bridge[0]
+        && probe->pair->verdict.value != PATH_VERDICT_DENIED
+        && !doubt_drop(probe, r->bare_bridge, &r->half)) {
+        probe_restart(probe);
+        return;
+    }
+    if (r->half.finding == FINDING_PASS && !q->to.is_local) {
+        note_departure(probe, &r->departure);
+    }
+    finish(probe, &r->half);
+}
+
+static void
+earn_pause(long long int us)
+{
+    paused_until_us = MAX(paused_until_us, time_usec()) + us;
+}
+
+static vswitchd_callback take_step;
+
+/* Makes the next call of the walk of 'probe', or finishes it. */
+static void
+go_on(struct probe *probe, const struct half_question *q)
+{
+    struct walk_result result;
+    const struct walk_call *call = walk_next(probe->walk, q, &ports, &result);
+
+    if (!call) {
+        take_result(probe, q, &result);
+    } else if (paused_until_us > time_usec() + STEP_CREDIT_US) {
+        probe_schedule(probe, PROBE_URGENT, time_msec());
+    } else {
+        vswitchd_call(take_step, probe, WALK_COMMAND,
+                      (const char *const *) call->arguments,
+                      ARRAY_SIZE(call->arguments));
+    }
+}
+
+static void
+take_step(void *probe_, const char *text, const char *error)
 {
     struct probe *probe = probe_;
-    struct half_question q;
-    struct departure d;
-    struct trace_text t;
+    struct half_question q = { };
     struct half half;
 
-    if (!text) {
-        half_set(&half, FINDING_UNREADABLE, "ofproto/trace fails: %.*s",
-                 (int) strcspn(error, "\n"), error);
-    } else if (make_question(probe, &q, &half)) {
-        trace_text_parse(text, &probe->sent, &t);
-        half_judge(&q, &ports, &t, &half, &d);
-
-        probe->floods = !q.flood && t.began_misled
-                        && (half.finding == FINDING_UNKNOWN
-                            || half.finding == FINDING_DROP);
-        probe->sent = t.misled_frame;
-
-        bool again = probe->floods || (half.finding == FINDING_DROP
-                                       && doubt_drop(probe, &q, &t, &half));
-        trace_text_uninit(&t);
-        if (again) {
-            probe_schedule(probe, PROBE_URGENT, time_msec());
-            return;
-        }
-        if (half.finding == FINDING_PASS && !q.to.is_local) {
-            note_departure(probe, &d);
-        }
+    earn_pause(text ? (long long int) strlen(text) / BYTES_PER_US : 0);
+    if (make_question(probe, &q, &half)) {
+        walk_take(probe->walk, &q, &ports, text, error);
+        go_on(probe, &q);
+    } else {
+        finish(probe, &half);
     }
-    finish(probe, &half);
 }
 
 static void
@@ -308,29 +390,21 @@ lose_switch(void)
 static void
 start(struct probe *probe)
 {
-    struct half_question q;
-    struct half_call call;
-    struct frame sent;
+    struct half_question q = { };
     struct half half;
-    bool needs_switch = make_question(probe, &q, &half);
 
-    half_call_init(&call);
-    if (needs_switch && why_away) {
-        finish_without_switch(probe);
-    } else if (needs_switch && half_ask(&q, &ports, &call, &sent, &half)) {
-        const char *arguments[ARRAY_SIZE(call.arguments)];
-
-        for (size_t i = 0; i < call.n_arguments; i++) {
-            arguments[i] = ds_cstr(&call.arguments[i]);
-        }
-        COVERAGE_INC(rules_trace);
-        probe->sent = sent;
-        vswitchd_call(take_trace, probe, call.command, arguments,
-                      call.n_arguments);
-    } else {
+    if (!make_question(probe, &q, &half)) {
         finish(probe, &half);
+    } else if (why_away) {
+        finish_without_switch(probe);
+    } else {
+        if (!probe->walk) {
+            COVERAGE_INC(rules_trace);
+            earn_pause(WALK_US);
+            probe->walk = walk_create();
+        }
+        go_on(probe, &q);
     }
-    half_call_uninit(&call);
 }
 
 static long long int
@@ -341,7 +415,7 @@ get_due(void)
     for (int i = 0; i < N_PROBE_QUEUES && !vswitchd_count_calls(); i++) {
         due = MIN(due, probes_get_due(i));
     }
-    return MAX(next_batch_at, due);
+    return MAX((paused_until_us - BEGIN_CREDIT_US) / 1000, due);
 }
 
 /* Returns a probe that is due, from the next queue that has one, or NULL. */
@@ -385,11 +459,10 @@ tracer_run(void)
     }
 
     for (struct probe *probe; vswitchd_count_calls() < VSWITCHD_MAX_CALLS
+                              && paused_until_us < time_usec() + STEP_CREDIT_US
                               && (probe = take_next(now));) {
         start(probe);
     }
-    next_batch_at = now + DIV_ROUND_UP(vswitchd_count_calls() * TRACE_US,
-                                       1000);
 }
 
 void

@@ -7,7 +7,7 @@
 /* The traces of this host's switch.
  * =================================
  *
- * Runs each probe of pairs.h once a second, in batches, and at most 300 a
+ * Walks each probe of pairs.h once a second, in batches, and at most 300 a
  * second in all.  Beyond that the routine slows down, and new pairs do not.
  *
  * Place: rules.c. */
