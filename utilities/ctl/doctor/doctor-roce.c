@@ -234,20 +234,28 @@ format_flow(const struct json *port, int kind, long int nic)
                        f[1], own, f[2], peer);
 }
 
-/* Returns the malloc()ed text of the switch's trace of 'flow', or NULL. */
+/* Returns the malloc()ed text of the switch's trace of 'flow', or NULL.  It
+ * ends at the connection tracker: ofproto/trace would go on, and under a
+ * looping flow hang a switch before 3.1.5. */
 static char *
 trace_flow(const struct doctor *doctor, const char *bridge, const char *flow)
 {
-    struct json *args = json_array_create_2(json_string_create(bridge),
-                                            json_string_create(flow));
+    struct json *args = json_array_create_3(json_string_create(bridge),
+                                            json_string_create(flow),
+                                            json_string_create("table"));
     char *params = json_to_string(args, 0);
     struct probe probe;
 
-    probe_start_appctl(&probe, "ovs-vswitchd", "ofproto/trace", params);
+    probe_start_appctl(&probe, "ovs-vswitchd", "ofproto/trace-packet-out",
+                       params);
     probe_run(&probe, 1, doctor->timeout_ms);
 
     char *text = probe.result && probe.result->type == JSON_STRING
                  ? xstrdup(json_string(probe.result)) : NULL;
+    char *forks = text ? strstr(text, "\n====") : NULL;
+    if (forks) {
+        *forks = '\0';
+    }
     probe_uninit(&probe);
     json_destroy(args);
     free(params);
