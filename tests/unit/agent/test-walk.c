@@ -134,6 +134,11 @@ test_walk_one_step(void)
           DO("mod_tp_dst:9") DO("output:7") DO("output:6")
           END("set(udp(dst=9)),6,set(udp(dst=4791)),5") },
 
+        /* Another bridge's changes end with it. */
+        { FINDING_PASS, FLOW DO("output:2") DO("bridge(\"br1\")") DO("-----")
+          "         0. priority 1\n            mod_tp_dst:9\n"
+          DO("output:6") END("5") },
+
         /* Only a copy arrives. */
         { FINDING_DROP, FLOW DO("drop") END("5") },
         { FINDING_DROP, FLOW DO("output(port=6,max_len=60)")

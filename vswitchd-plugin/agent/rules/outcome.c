@@ -328,6 +328,7 @@ outcome_note(struct outcome *o, const struct outcome_scene *s,
         break;
     case TRACE_ABSENT:
         o->is_away |= misses_way(o, s, e);
+        note_blocked(o, s, e);  /* The list of ports may be older. */
         break;
     case TRACE_BLOCKED:
         note_blocked(o, s, e);

@@ -508,6 +508,9 @@ read_line(struct parser *p, char *line)
     char *s = line + indent;
     int table, n = 0;
 
+    if (after(s, "---")) {
+        return;                 /* It underlines a bridge. */
+    }
     while (p->n_scopes > 1 && top(p)->level > level) {
         leave(p);
     }
@@ -515,7 +518,7 @@ read_line(struct parser *p, char *line)
         s += strlen("bridge(\"");
         s[strcspn(s, "\"")] = '\0';
         read_bridge(p, s, within);
-    } else if (!p->n_scopes || after(s, "---")) {
+    } else if (!p->n_scopes) {
         return;
     } else if (after(s, "-> ") || after(s, ">>")) {
         read_remark(p, s + strspn(s, "-> "));

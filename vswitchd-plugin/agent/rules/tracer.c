@@ -19,10 +19,13 @@
 #include "common/value.h"
 #include "coverage.h"
 #include "openvswitch/poll-loop.h"
+#include "openvswitch/vlog.h"
 #include "packets.h"
 #include "timeval.h"
 #include "util.h"
 #include "vswitch-idl.h"
+
+VLOG_DEFINE_THIS_MODULE(pvrdma_traces);
 
 COVERAGE_DEFINE(rules_trace);
 
@@ -307,6 +310,9 @@ go_on(struct probe *probe, const struct half_question *q)
     } else if (paused_until_us > time_usec() + STEP_CREDIT_US) {
         probe_schedule(probe, PROBE_URGENT, time_msec());
     } else {
+        VLOG_DBG("%s to %s: "WALK_COMMAND" %s '%s' '%s'", q->from.port,
+                 q->to.port, call->arguments[0], call->arguments[1],
+                 call->arguments[2]);
         vswitchd_call(take_step, probe, WALK_COMMAND,
                       (const char *const *) call->arguments,
                       ARRAY_SIZE(call->arguments));

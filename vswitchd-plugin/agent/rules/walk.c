@@ -15,6 +15,7 @@
 #include "bitmap.h"
 #include "flow.h"
 #include "packets.h"
+#include "sset.h"
 #include "util.h"
 
 /* A group of type "select" chooses its bucket within the trace only if dp_hash
@@ -28,6 +29,7 @@ struct step {
     struct trace_headers headers;
     char *pipeline;             /* As in struct trace_event. */
     bool is_resumed;            /* After the connection tracker. */
+    bool is_detour;             /* It is left out once the packet arrives. */
 };
 
 /* A round follows one packet.  A walk has more than one if a hash or a guess
@@ -35,6 +37,7 @@ struct step {
 struct round {
     struct ovs_list steps;      /* The first one is being asked. */
     int n_steps;                /* With those that are done. */
+    struct sset bridges;        /* Those that the packet has been on. */
     struct trace_commits commits;
     struct outcome outcome;
     bool has_failed;            /* The switch has not answered a step. */
@@ -54,6 +57,7 @@ walk_create(void)
     struct walk *walk = xzalloc(sizeof *walk);
 
     ovs_list_init(&walk->round.steps);
+    sset_init(&walk->round.bridges);
     return walk;
 }
 
@@ -68,12 +72,15 @@ step_destroy(struct step *step)
 }
 
 static void
-drop_steps(struct round *r)
+drop_steps(struct round *r, bool only_detours)
 {
     struct step *step;
 
-    LIST_FOR_EACH_POP (step, node, &r->steps) {
-        step_destroy(step);
+    LIST_FOR_EACH_SAFE (step, node, &r->steps) {
+        if (step->is_detour || !only_detours) {
+            ovs_list_remove(&step->node);
+            step_destroy(step);
+        }
     }
 }
 
@@ -81,7 +88,8 @@ void
 walk_destroy(struct walk *walk)
 {
     if (walk) {
-        drop_steps(&walk->round);
+        drop_steps(&walk->round, false);
+        sset_destroy(&walk->round.bridges);
         free(walk);
     }
 }
@@ -181,49 +189,80 @@ add_fork(struct round *r, const struct trace_event *e,
     outcome_note_cause(&r->outcome, CAUSE_ACTION);
 }
 
-/* Spells out what NORMAL would do if it knew where the receiver is, for each
- * place where it might be.  The switch still checks each output. */
+/* Is 'port' a patch port to a bridge that the packet has been on? */
+static bool
+leads_back(const struct round *r, const struct switch_ports *ports,
+           const struct switch_port *port)
+{
+    const struct switch_port *peer = switch_ports_lookup(ports, port->peer);
+
+    return peer && sset_contains(&r->bridges, peer->bridge->name);
+}
+
+/* Returns the actions that send the packet of 'e', which is in 'vlan', to the
+ * ports that lead back or to the others.  The switch checks each output. */
+static struct ds
+spell_flood(const struct round *r, const struct outcome_scene *s,
+            const struct trace_event *e, uint16_t vlan, bool is_detour)
+{
+    const struct switch_bridge *bridge = shash_find_data(&s->ports->bridges,
+                                                         e->bridge);
+    const struct flow *flow = &e->headers.seen;
+    uint16_t tci = (ntohs(flow->vlans[0].tci) & VLAN_PCP_MASK) | vlan;
+    struct ds actions = DS_EMPTY_INITIALIZER;
+    const struct switch_port *port;
+
+    LIST_FOR_EACH (port, list_node, &bridge->ports) {
+        if (port->ofport == flow->in_port.ofp_port || !port->is_switched
+            || !(port->peer[0] || outcome_is_goal(port, s->q))
+            || (port->is_bonded && !port->is_live)
+            || (port->vlans && !bitmap_is_set(port->vlans, vlan))
+            || leads_back(r, s->ports, port) != is_detour) {
+            continue;
+        }
+        if (actions.length) {
+            ds_put_char(&actions, ',');
+        } else {
+            actions = restore(e);
+        }
+        ds_put_format(&actions, "clone(load:%#x->vlan_tci,output:%u)",
+                      vlan && vlan != port->untagged_vlan ? tci | VLAN_CFI : 0,
+                      ofp_to_u16(port->ofport));
+    }
+    return actions;
+}
+
+/* Does what NORMAL would do if it knew where the receiver is, for each place
+ * where it might be.  A provider's bridge leads back into OVN's once for each
+ * of its networks, so those ways come last. */
 static void
 add_flood(struct round *r, const struct outcome_scene *s,
           const struct trace_event *e, const char *pipeline)
 {
     const struct flow *flow = &e->headers.seen;
-    const struct switch_bridge *bridge = shash_find_data(&s->ports->bridges,
-                                                         e->bridge);
     const struct switch_port *in = switch_ports_find(s->ports, e->bridge,
                                                      flow->in_port.ofp_port);
     uint16_t vlan = frame_get_vlan(flow);
-    uint16_t pcp = ntohs(flow->vlans[0].tci) & VLAN_PCP_MASK;
 
     if (frame_has_two_tags(flow) || (vlan && in && in->adds_tag)) {
         outcome_note_cause(&r->outcome, CAUSE_ACTION);
         return;
     }
-    if (!bridge || (in && !in->is_switched)) {
+    if (!shash_find(&s->ports->bridges, e->bridge)
+        || (in && !in->is_switched)) {
         return;
     }
     vlan = vlan || !in ? vlan : in->native_vlan;
+    for (int is_detour = 0; is_detour < 2; is_detour++) {
+        struct ds actions = spell_flood(r, s, e, vlan, is_detour);
+        struct step *step = !actions.length ? NULL
+                            : add_step(r, e->bridge, &e->headers,
+                                       e->is_first_bridge ? pipeline : "",
+                                       &actions);
 
-    struct ds actions = restore(e);
-    size_t n_outputs = 0;
-    const struct switch_port *port;
-    LIST_FOR_EACH (port, list_node, &bridge->ports) {
-        if (port != in && port->is_switched
-            && (port->peer[0] || outcome_is_goal(port, s->q))
-            && (!port->is_bonded || port->is_live)
-            && (!port->vlans || bitmap_is_set(port->vlans, vlan))) {
-            ds_put_format(&actions, "%sclone(load:%#x->vlan_tci,output:%u)",
-                          n_outputs++ ? "," : "",
-                          vlan && vlan != port->untagged_vlan
-                          ? vlan | pcp | VLAN_CFI : 0,
-                          ofp_to_u16(port->ofport));
+        if (step) {
+            step->is_detour = is_detour;
         }
-    }
-    if (n_outputs) {
-        add_step(r, e->bridge, &e->headers, e->is_first_bridge ? pipeline : "",
-                 &actions);
-    } else {
-        ds_destroy(&actions);
     }
 }
 
@@ -248,7 +287,9 @@ take_events(struct walk *walk, const struct outcome_scene *s,
         }
         outcome_note(&r->outcome, s, e, i + 1 == t->n_events
                                         && ovs_list_is_empty(&r->steps));
-        if (e->type == TRACE_FORK) {
+        if (e->type == TRACE_BRIDGE) {
+            sset_add(&r->bridges, e->bridge);
+        } else if (e->type == TRACE_FORK) {
             add_fork(r, e, s->actions);
         } else if (e->type == TRACE_NORMAL) {
             add_flood(r, s, e, step->pipeline);
@@ -299,8 +340,8 @@ walk_take(struct walk *walk, const struct half_question *q,
     }
     trace_text_uninit(&t);
     step_destroy(step);
-    if (r->outcome.has_arrived && q->to.is_local) {
-        drop_steps(r);
+    if (r->outcome.has_arrived) {
+        drop_steps(r, !q->to.is_local);
     }
 }
 
@@ -319,6 +360,7 @@ begin_round(struct walk *walk, const struct half_question *q,
 
     walk->has_begun = true;
     r->n_steps = 0;
+    sset_clear(&r->bridges);
     r->commits.n = 0;
     r->has_failed = half.finding != FINDING_DROP;
     outcome_init(&r->outcome, &half, n ? starts[0].bridge : "");
