@@ -128,10 +128,10 @@ static const enum mf_field_id kept_fields[] = {
     MFF_CT_IPV6_DST, MFF_CT_TP_SRC, MFF_CT_TP_DST,
 };
 
-/* Other names for parts of those. */
-static const enum mf_field_id aliases[] = {
+/* These are kept, but not written.  Most are parts of those above. */
+static const enum mf_field_id unwritten_fields[] = {
     MFF_IN_PORT_OXM, MFF_DL_VLAN, MFF_VLAN_VID, MFF_DL_VLAN_PCP, MFF_VLAN_PCP,
-    MFF_IP_DSCP_SHIFTED,
+    MFF_IP_DSCP_SHIFTED, MFF_TUN_ID,
 };
 
 static bool
@@ -142,8 +142,8 @@ is_kept(enum mf_field_id id)
     for (size_t i = 0; i < ARRAY_SIZE(kept_fields); i++) {
         found = found || kept_fields[i] == id;
     }
-    for (size_t i = 0; i < ARRAY_SIZE(aliases); i++) {
-        found = found || aliases[i] == id;
+    for (size_t i = 0; i < ARRAY_SIZE(unwritten_fields); i++) {
+        found = found || unwritten_fields[i] == id;
     }
     return found;
 }

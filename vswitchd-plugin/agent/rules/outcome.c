@@ -125,10 +125,13 @@ is_for_guest(const struct flow *flow, const struct half_end *to,
 }
 
 /* Of a flood's many outputs, a tunnel to the peer's host is preferred, then a
- * NIC to a veth, a frame to the peer itself, and a link that is up. */
+ * NIC to a veth, a frame to the peer itself, and a link that is up.  A
+ * mirror's copy may differ from the packet of 'e' by its tunnel's key alone.
+ */
 static void
 depart(struct outcome *o, const struct half_question *q,
-       const struct switch_port *port, const struct frame *frame)
+       const struct trace_event *e, const struct switch_port *port,
+       const struct frame *frame)
 {
     const struct in6_addr *remote = &frame->tunnel.remote;
     bool is_tunnel = port->kind == SWITCH_PORT_TUNNEL;
@@ -136,7 +139,9 @@ depart(struct outcome *o, const struct half_question *q,
         && (ipv6_addr_equals(remote, &q->to.tunnel)
             || (q->peers && ipv6_addr_equals(
                     remote, &q->peers->frames[MEDIUM_TUNNEL].tunnel.local)));
-    int score = ((int) port->kind + is_to_host) << 2
+    bool has_key = is_tunnel && htonll(frame->tunnel.key)
+                                == e->headers.seen.tunnel.tun_id;
+    int score = ((int) port->kind + is_to_host) << 3 | has_key << 2
                 | eth_addr_equals(frame->flow.dl_dst, q->to.mac) << 1
                 | port->is_live;
     enum medium m = is_tunnel ? MEDIUM_TUNNEL : MEDIUM_NIC;
@@ -191,7 +196,7 @@ note_goal(struct outcome *o, const struct outcome_scene *s,
             continue;
         } else {
             o->has_arrived = true;
-            depart(o, s->q, port, &out->frame);
+            depart(o, s->q, e, port, &out->frame);
         }
     }
     o->is_unreadable |= !is_confirmed

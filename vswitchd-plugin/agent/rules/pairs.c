@@ -58,10 +58,15 @@ probe_schedule(struct probe *probe, enum probe_queue queue, long long int due)
     poll_timer_wait_until(due);
 }
 
-/* Gives up the walk under way, and begins another one soon. */
+/* Gives up the walk under way, and begins another one soon.  What an earlier
+ * walk has found opens no pair meanwhile. */
 void
 probe_restart(struct probe *probe)
 {
+    if (probe->half.finding == FINDING_PASS
+        && probe->pair->verdict.value != PATH_VERDICT_PASS) {
+        half_set(&probe->half, FINDING_UNKNOWN, "its way has changed");
+    }
     walk_destroy(probe->walk);
     probe->walk = NULL;
     probe_schedule(probe, PROBE_URGENT, time_msec());

@@ -214,7 +214,6 @@ track(struct parser *p, struct flow *flow, char *args)
 {
     bool commits = !strncmp(args, "commit", strlen("commit"))
                    || !strncmp(args, "force_commit", strlen("force_commit"));
-    struct flow before = *flow;
 
     flow->ct_zone = strtoul(find_field(args, "zone="), NULL, 10);
     flow->ct_nw_proto = flow->nw_proto;
@@ -237,8 +236,7 @@ track(struct parser *p, struct flow *flow, char *args)
 
         if (nat) {
             ok = frame_translate(flow, nat);
-            flow->ct_state |= frame_headers_equal(flow, &before) ? 0
-                              : nat[0] == 's' ? CS_SRC_NAT : CS_DST_NAT;
+            flow->ct_state |= nat[0] == 's' ? CS_SRC_NAT : CS_DST_NAT;
         } else if (!strncmp(item, "mark=", 5)) {
             ok = frame_set_field(flow, "ct_mark", item + 5);
         } else if (!strncmp(item, "label=", 6)) {

@@ -247,8 +247,13 @@ set_field(struct parser *p, const char *field, const char *value)
                       is_number ? "load" : "set_field", value,
                       (int) strcspn(field, is_number ? "" : "["), field);
         p->state.tunnel_end = p->tunnel_actions.length;
-    } else if (!frame_set_field(&h->seen, field, value)
-               || !frame_set_field(&h->real, field, value)) {
+    }
+
+    /* The datapath is not told to set what the flows believe to be there. */
+    struct flow before = h->seen;
+    if (!frame_set_field(&h->seen, field, value)
+        || (!flow_equal(&before, &h->seen)
+            && !frame_set_field(&h->real, field, value))) {
         p->trace->is_incomplete = true;
     }
 }
@@ -492,6 +497,7 @@ read_bridge(struct parser *p, const char *name, size_t level)
                         ? event : NO_EVENT;
     if (in) {
         p->state.headers.seen.in_port.ofp_port = in->ofport;
+        p->state.headers.seen.tunnel.tun_id = 0;
         p->state.tunnel_start = p->state.tunnel_end;
         p->state.has_action_set = false;
     }

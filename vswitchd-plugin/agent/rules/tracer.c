@@ -52,7 +52,7 @@ struct flow_dump {
 
 static struct ovsdb_idl *idl;
 static struct switch_ports ports;
-static long long int ports_read_at = LLONG_MIN;
+static long long int ports_read_at = LLONG_MIN; /* LLONG_MAX: asked for. */
 static struct shash dumps = SHASH_INITIALIZER(&dumps);  /* By bridge. */
 static long long int paused_until_us;
 static const char *why_away = NO_SWITCH;        /* NULL: it forwards. */
@@ -296,18 +296,32 @@ earn_pause(long long int us)
     paused_until_us = MAX(paused_until_us, time_usec()) + us;
 }
 
+static void
+earn_pause_by(const char *answer)
+{
+    earn_pause(answer ? (long long int) strlen(answer) / BYTES_PER_US : 0);
+}
+
+/* A long walk leaves a call 'spare', so that all probes get their turns. */
+static bool
+may_call(int spare)
+{
+    return vswitchd_count_calls() + spare < VSWITCHD_MAX_CALLS
+           && paused_until_us < time_usec() + STEP_CREDIT_US;
+}
+
 static vswitchd_callback take_step;
 
 /* Makes the next call of the walk of 'probe', or finishes it. */
 static void
-go_on(struct probe *probe, const struct half_question *q)
+go_on(struct probe *probe, const struct half_question *q, int spare)
 {
     struct walk_result result;
     const struct walk_call *call = walk_next(probe->walk, q, &ports, &result);
 
     if (!call) {
         take_result(probe, q, &result);
-    } else if (paused_until_us > time_usec() + STEP_CREDIT_US) {
+    } else if (!may_call(spare)) {
         probe_schedule(probe, PROBE_URGENT, time_msec());
     } else {
         VLOG_DBG("%s to %s: "WALK_COMMAND" %s '%s' '%s'", q->from.port,
@@ -326,10 +340,10 @@ take_step(void *probe_, const char *text, const char *error)
     struct half_question q = { };
     struct half half;
 
-    earn_pause(text ? (long long int) strlen(text) / BYTES_PER_US : 0);
+    earn_pause_by(text);
     if (make_question(probe, &q, &half)) {
         walk_take(probe->walk, &q, &ports, text, error);
-        go_on(probe, &q);
+        go_on(probe, &q, 1);
     } else {
         finish(probe, &half);
     }
@@ -343,6 +357,7 @@ take_ports(void *aux OVS_UNUSED, const char *text,
     const struct ovsrec_bridge *br;
     struct pair *pair;
 
+    earn_pause_by(text);
     switch_ports_uninit(&ports);
     switch_ports_init(&ports, text ? text : "");
     OVSREC_BRIDGE_FOR_EACH (br, idl) {
@@ -386,6 +401,7 @@ lose_switch(void)
     struct pair *pair;
 
     why_away = NO_SWITCH;
+    ports_read_at = LLONG_MIN;
     shash_clear_free_data(&dumps);
     HMAP_FOR_EACH (pair, node, pairs_get_all()) {
         finish_without_switch(&pair->probes[0]);
@@ -409,7 +425,7 @@ start(struct probe *probe)
             earn_pause(WALK_US);
             probe->walk = walk_create();
         }
-        go_on(probe, &q);
+        go_on(probe, &q, 0);
     }
 }
 
@@ -418,7 +434,11 @@ get_due(void)
 {
     long long int due = LLONG_MAX;
 
-    for (int i = 0; i < N_PROBE_QUEUES && !vswitchd_count_calls(); i++) {
+    if (ports_read_at == LLONG_MAX
+        || vswitchd_count_calls() == VSWITCHD_MAX_CALLS) {
+        return due;
+    }
+    for (int i = 0; i < N_PROBE_QUEUES; i++) {
         due = MIN(due, probes_get_due(i));
     }
     return MAX((paused_until_us - BEGIN_CREDIT_US) / 1000, due);
@@ -458,15 +478,14 @@ tracer_run(void)
     }
     if (are_ports_stale(now)) {
         if (vswitchd_connect()) {
+            ports_read_at = LLONG_MAX;
             vswitchd_call(take_ports, NULL, "dpif/show", NULL, 0);
             return;
         }
         ports_read_at = now;
     }
 
-    for (struct probe *probe; vswitchd_count_calls() < VSWITCHD_MAX_CALLS
-                              && paused_until_us < time_usec() + STEP_CREDIT_US
-                              && (probe = take_next(now));) {
+    for (struct probe *probe; may_call(0) && (probe = take_next(now));) {
         start(probe);
     }
 }
