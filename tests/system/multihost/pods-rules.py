@@ -117,6 +117,7 @@ def test_peers():
     assert decide('vm1, port/vm2\ngroup/disks 10.1.2.3/24 fd00::1') == (
         ['port/vm1', 'port/vm2', 'group/disks', '10.1.2.0/24', 'fd00::1/128'],
         [])
+    assert decide('10.1.0.2/31') == (['10.1.0.2/32', '10.1.0.3/32'], [])
     for wrong in 'all', 'NONE', '*', 'namespace/b', 'port/', '\x1b', 'a"b':
         listed, (message,) = decide(f'vm1,{wrong}')
         assert listed == ['port/vm1'] and 'is not a peer' in message

@@ -73,6 +73,13 @@ def collapse(subnets: Iterable[Subnet]) -> list[Subnet]:
                                             if one.version == version)]
 
 
+def spell(subnet: Subnet) -> list[str]:
+    """Returns 'subnet' as items of a list of peers.  The switch would read a
+    /31 or a /127 as one address, that of a point-to-point link."""
+    return ([*map(str, subnet.subnets())] if subnet.num_addresses == 2
+            else [str(subnet)])
+
+
 def read_addresses(process: Path = Path('/proc/self')) -> list[str]:
     """Returns the routable addresses in the network of 'process'."""
     def read(name: str) -> str:

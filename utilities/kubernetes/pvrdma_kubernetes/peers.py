@@ -104,7 +104,8 @@ class Rules:
                 try:
                     peer = parse_peer(word)
                     self.check(name, peer)
-                    further.append(peer)
+                    subnet = networks.parse_subnet(peer)
+                    further += networks.spell(subnet) if subnet else [peer]
                 except Problem as problem:
                     problems.append(problem)
         return [f'namespace/{one}' for one in members] + further, [

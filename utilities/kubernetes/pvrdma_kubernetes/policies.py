@@ -169,4 +169,5 @@ class Selected(NamedTuple):
                     self.admitted(Peer(space, pod['all_labels'],
                                        pod['port_names'])))
         return [*(f'namespace/{one}' for one in sorted(whole)),
-                *map(str, networks.collapse(found))]
+                *(item for subnet in networks.collapse(found)
+                  for item in networks.spell(subnet))]
