@@ -209,6 +209,7 @@ utilities_pvrdma_ctl_SOURCES = \
 	utilities/ctl/doctor/doctor-kernel.c \
 	utilities/ctl/doctor/doctor-keys.c \
 	utilities/ctl/doctor/doctor-ping.c \
+	utilities/ctl/doctor/doctor-pods.c \
 	utilities/ctl/doctor/doctor-ports.c \
 	utilities/ctl/doctor/doctor-qemu.c \
 	utilities/ctl/doctor/doctor-report.c \

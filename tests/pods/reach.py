@@ -2,6 +2,8 @@
 # Copyright (c) 2026 The ovs-pvrdma authors.
 """Addresses other than the pod's own, and what restricts a pod's peers."""
 import contextlib
+import json
+import re
 
 from bed import fails, is_refused, ports, wait_described
 from machines import Failure, wait_for
@@ -9,6 +11,8 @@ from machines.kubernetes.cluster import SYSTEM, create, get, kubectl
 from machines.kubernetes.workloads import (
     Pod, ask_agent, ask_database, refusal, rping, start, system_pod)
 from runner import case, want
+
+ADMIN_GROUP = 'policy.networking.k8s.io'
 
 
 def admit(pod, *items):
@@ -56,6 +60,55 @@ def test_reach(bed):
     service = get(SYSTEM, 'service/database')['spec']['clusterIP']
     text = fails(far, f'rping -c -C 1 -a {service}')
     want(f'pvrdma: {service}: ' in text and 'headless Service' in text, text)
+
+
+def define(kind, version):
+    """Adds the custom resource, as a network plugin does."""
+    plural = kind.lower().removesuffix('y') + 'ies'
+    create({'apiVersion': 'apiextensions.k8s.io/v1',
+            'kind': 'CustomResourceDefinition',
+            'metadata': {'name': f'{plural}.{ADMIN_GROUP}', 'annotations': {
+                'api-approved.kubernetes.io': 'unapproved, for a test'}},
+            'spec': {'group': ADMIN_GROUP, 'scope': 'Cluster',
+                     'names': {'kind': kind, 'plural': plural},
+                     'versions': [{'name': version, 'served': True,
+                                   'storage': True, 'schema': {
+                                       'openAPIV3Schema': {'type': 'object'}}
+                                   }]}})
+    kubectl('wait', f'crd/{plural}.{ADMIN_GROUP}',
+            '--for=condition=Established')
+    return f'crd/{plural}.{ADMIN_GROUP}'
+
+
+@case('admin', 'pods - the doctor names the policies that RDMA does not obey')
+def test_admin(bed):
+    def await_finding(status, words):
+        wait_for(words, lambda: re.search(
+            f'^{status} +admin-policy .*{words}', kubectl(
+                'exec', SYSTEM, system_pod('node', 'node1'), '--',
+                'pvrdma-ctl', 'doctor'), re.M), pause_s=2)
+
+    def set_rules(rules):
+        kubectl('patch', role, '--patch', json.dumps({'rules': rules}))
+
+    await_finding('ok', 'has no AdminNetworkPolicy')
+    role = 'clusterrole/ovs-pvrdma-node'
+    rules = get(role)['rules']
+    set_rules([one for one in rules if ADMIN_GROUP not in one['apiGroups']])
+    kinds = {'AdminNetworkPolicy': 'v1alpha1',
+             'BaselineAdminNetworkPolicy': 'v1alpha1',
+             'ClusterNetworkPolicy': 'v1alpha2'}
+    definitions = [define(*one) for one in kinds.items()]
+    await_finding('warn', 'may not ask')
+    set_rules(rules)
+    await_finding('ok', 'has no AdminNetworkPolicy')
+    create(*({'apiVersion': f'{ADMIN_GROUP}/{version}', 'kind': kind,
+              'metadata': {'name': 'default'}}
+             for kind, version in kinds.items()))
+    await_finding('warn', 'does not obey '
+                  + ','.join(f'{kind}/default' for kind in kinds))
+    kubectl('delete', *definitions)
+    await_finding('ok', 'has no AdminNetworkPolicy')
 
 
 @case('interfaces', "pods - a further interface's address is a GID")

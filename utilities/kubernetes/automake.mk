@@ -12,6 +12,7 @@ kubernetes_modules = \
 	utilities/kubernetes/pvrdma_kubernetes/__init__.py \
 	utilities/kubernetes/pvrdma_kubernetes/__main__.py \
 	utilities/kubernetes/pvrdma_kubernetes/adapter.py \
+	utilities/kubernetes/pvrdma_kubernetes/admin.py \
 	utilities/kubernetes/pvrdma_kubernetes/agent.py \
 	utilities/kubernetes/pvrdma_kubernetes/api.py \
 	utilities/kubernetes/pvrdma_kubernetes/cdi.py \

@@ -72,6 +72,13 @@ rules:
 - apiGroups: [networking.k8s.io]
   resources: [networkpolicies]
   verbs: [list, watch]
+# RDMA does not obey these, and the doctor warns if one exists.
+- apiGroups: [policy.networking.k8s.io]
+  resources:
+  - adminnetworkpolicies
+  - baselineadminnetworkpolicies
+  - clusternetworkpolicies
+  verbs: [list]
 - apiGroups: [certificates.k8s.io]
   resources: [certificatesigningrequests]
   verbs: [create, get]

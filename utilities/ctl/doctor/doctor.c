@@ -37,6 +37,8 @@ static const char config_query[] =
     SELECT("SSL", "", "\"private_key\",\"certificate\",\"ca_cert\","
            "\"external_ids\"")
     SELECT("Interface", "[\"type\",\"==\",\"pvrdma\"]", "\"name\",\"error\"")
+    SELECT("Interface", "[\"external_ids\",\"includes\","
+           "[\"map\",[[\"kubernetes-port\",\"1\"]]]]", "\"name\"")
     "]";
 
 /* The probes of the first round. */
@@ -165,6 +167,9 @@ read_config(struct doctor *doctor, const struct probe *probe)
     doctor->in_pod = get_from_map(row, "external_ids", "kubernetes-node")[0];
     read_keys(doctor, row, probe_get_element(probe_get_rows(probe, 1), 0));
     doctor->interfaces = probe_get_rows(probe, 2);
+    doctor->has_pods = probe_get_element(probe_get_rows(probe, 3), 0);
+    doctor->admin_policies = get_from_map(row, "external_ids",
+                                          "kubernetes-admin-policies");
 }
 
 /* Repeats what the agent knows to be wrong with the host. */
@@ -234,6 +239,7 @@ check_host(struct doctor *doctor, struct probe probes[N_LOCAL_PROBES])
     if (doctor->has_vm) {
         doctor_check_shared_ram(doctor);
     }
+    doctor_check_admin_policies(doctor);
     doctor_check_selinux(doctor);
     doctor_check_domains(doctor);
     doctor_check_qemu(doctor);

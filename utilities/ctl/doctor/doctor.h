@@ -68,6 +68,8 @@ struct doctor {
     const struct json *interfaces;      /* Rows of type pvrdma. */
     bool in_pod;                /* The manifest for Kubernetes runs the agent,
                                  * and no ovs-vswitchd. */
+    bool has_pods;              /* Its plugin has made a port here. */
+    const char *admin_policies; /* What that plugin has found, or "". */
 
     /* From the agent; NULL where it did not answer. */
     const struct json *show;    /* pvrdma/show. */
@@ -130,6 +132,7 @@ bool doctor_check_gateways(struct doctor *, const char *name,
                            const struct json *port);
 void doctor_check_limits(struct doctor *);
 void doctor_check_shared_ram(struct doctor *);
+void doctor_check_admin_policies(struct doctor *);
 void doctor_check_selinux(struct doctor *);
 void doctor_check_domains(struct doctor *);
 void doctor_check_qemu(struct doctor *);

@@ -14,6 +14,7 @@
     tenants     which limits a pod gets
     peers       whom a pod reaches
     policies    what a pod's NetworkPolicies admit
+    admin       which policies of the administrator exist, for the doctor
     networks    the addresses of nodes and pods
     ports       the life cycle of the pods' ports
     files       the library and the seccomp profile on the node
@@ -55,6 +56,18 @@ class Problem(Exception):
 
     def __str__(self) -> str:
         return shorten(super().__str__())
+
+
+class Missing(Problem):
+    """The API server has no such object."""
+
+
+class Exists(Problem):
+    """The API server has such an object already."""
+
+
+class Forbidden(Problem):
+    """The service account's role does not allow the call."""
 
 
 class Notice(NamedTuple):

@@ -15,6 +15,7 @@ VERSION = '1'
 
 UPLINK = 'pods-uplink'
 POLICIES = 'pvrdma-network-policy'      # In other_config.
+ADMIN_POLICIES = 'kubernetes-admin-policies'    # In the host's external_ids.
 
 # The kubelet gives the plugin 30 s for a container.
 WAIT_S = 15.0
@@ -76,6 +77,11 @@ class Agent:
     def database(self) -> str:
         return self.vsctl('--if-exists', 'get', 'Open_vSwitch', '.',
                           'external_ids:pvrdma-remote').strip('"\n')
+
+    def set_admin_policies(self, found: str) -> None:
+        """Leaves the result of admin.survey() for the doctor."""
+        self.vsctl('set', 'Open_vSwitch', '.',
+                   *assign('external_ids', {ADMIN_POLICIES: found}))
 
     def ports(self) -> dict[str, Port]:
         """Returns the ports that the plugin has made, by name."""

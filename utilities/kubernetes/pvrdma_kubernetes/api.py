@@ -9,7 +9,8 @@ from typing import Any, Callable
 
 import kubernetes  # type: ignore[import]
 
-from . import TIMEOUT_S, Json, Problem, log, start_thread
+from . import (TIMEOUT_S, Exists, Forbidden, Json, Missing, Problem, log,
+               start_thread)
 
 WATCH_S = 60                    # A silent connection is replaced after that.
 ApiException = kubernetes.client.ApiException
@@ -24,24 +25,24 @@ certificates = kubernetes.client.CertificatesV1Api()
 networking = kubernetes.client.NetworkingV1Api()
 
 
-class Missing(Problem):
-    """The API server has no such object."""
-
-
-class Exists(Problem):
-    """The API server has such an object already."""
-
-
 def call(method: Any, *arguments: object, **options: object) -> Json:
     try:
         return dict(json.loads(method(
             *arguments, **options, _preload_content=False,
             _request_timeout=TIMEOUT_S).data))
     except ApiException as error:
-        kind = {404: Missing, 409: Exists}.get(error.status, Problem)
+        kind = {403: Forbidden, 404: Missing, 409: Exists}.get(error.status,
+                                                               Problem)
         raise kind(f'the API server: {error.body or error.reason}') from None
     except ERRORS as error:
         raise Problem(f'the API server: {error}') from None
+
+
+def get(path: str, **query: object) -> Json:
+    """Reads a 'path' for which the client has no method."""
+    return call(core.api_client.call_api, path, 'GET',
+                query_params=list(query.items()),
+                auth_settings=['BearerToken'], _return_http_data_only=True)
 
 
 class Mirror:

@@ -12,8 +12,8 @@ import threading
 import time
 from pathlib import Path
 
-from . import (SCHEMAS, TIMEOUT_S, Json, Problem, api, ensure_database, keys,
-               log, run, settings, start_thread)
+from . import (SCHEMAS, TIMEOUT_S, Exists, Json, Missing, Problem, api,
+               ensure_database, keys, log, run, settings, start_thread)
 
 SECRET = 'authority'
 FILE = Path('/run/openvswitch/pvrdma.db')
@@ -25,7 +25,7 @@ def get_authority(may_make: bool = False) -> keys.Authority:
     namespace = os.environ['POD_NAMESPACE']
     try:
         secret = api.call(api.core.read_namespaced_secret, SECRET, namespace)
-    except api.Missing:
+    except Missing:
         if not may_make:
             raise Problem(f'the Secret {namespace}/{SECRET} is missing; make '
                           "it of the key and certificate of the database's "
@@ -108,7 +108,7 @@ def make_config_map() -> None:
         api.call(api.core.create_namespaced_config_map,
                  os.environ['POD_NAMESPACE'],
                  {'metadata': {'name': 'settings'}})
-    except api.Exists:
+    except Exists:
         pass
     except Problem as problem:
         log.warning('%s', problem)

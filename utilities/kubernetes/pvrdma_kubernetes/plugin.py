@@ -9,9 +9,9 @@ import time
 from pathlib import Path
 from typing import Callable
 
-from . import (HOST, RESOURCE, TIMEOUT_S, Json, Notice, Problem, api, files,
-               kubelet, log, metrics, peers, policies, runtime, start_thread,
-               tenants)
+from . import (HOST, RESOURCE, TIMEOUT_S, Json, Notice, Problem, admin, api,
+               files, kubelet, log, metrics, peers, policies, runtime,
+               start_thread, tenants)
 from .agent import Agent
 from .ports import Ports, Sandbox
 from .settings import Settings
@@ -101,6 +101,16 @@ def follow(ports: Ports, check_pod: Callable[[Json], list[Notice]],
         changed.wait(ENDING_S if soon else IDLE_S)
 
 
+def follow_admin_policies(agent: Agent) -> None:
+    """A watch would need the right to read all CustomResourceDefinitions."""
+    while True:
+        try:
+            agent.set_admin_policies(admin.survey(api.get))
+        except Problem as problem:
+            log.warning('%s', problem)
+        time.sleep(IDLE_S)
+
+
 def find_runtime(settings: Settings) -> runtime.Cri:
     addresses = os.environ.get('NODE_IPS') or os.environ['NODE_IP']
     return runtime.find(
@@ -182,6 +192,7 @@ def run_plugin() -> None:
 
     take_over(kubelet.Registrar(lambda: kubelet.DevicePlugin(prepare, grant),
                                 alone))
+    start_thread(lambda: follow_admin_policies(ports.agent))
     if settings.metrics_port:
         metrics.serve(ports.agent, os.environ['NODE_IP'],
                       settings.metrics_port)
