@@ -75,6 +75,7 @@ TESTSUITE_AT = \
 TESTSUITE_HELPERS = \
 	tests/support/archives.py \
 	tests/support/commands.py \
+	tests/support/network_policies.py \
 	tests/support/network_rules.py \
 	tests/support/proxmox_args.py \
 	tests/support/qemu_blocker.py \

@@ -193,6 +193,35 @@ def rules_beside_released_agent():
               host=one.host)
 
 
+def families_beside_released_agent():
+    """Today's agent enforces one address family for the pod of either node."""
+    def admit(port, subnet):
+        vsctl(f'set Interface {port} other_config:pvrdma-network-policy=p '
+              f'other_config:pvrdma-allowed-peers={subnet}',
+              host=host_of(port))
+
+    new, old = 'h1p5', 'h2p5'
+    for port in new, old:
+        vsctl(f'add-port dvs0 {port} -- set Interface {port} type=pvrdma '
+              f'options:ip={address_of(port)},fd0{port[1]}::5 '
+              f'other_config:pvrdma-pod=shop/{port}', host=host_of(port))
+        admit(port, '10.9.0.0/16')
+    for port in new, old:
+        wait_for_path(new, old, 'tcp')
+        with peers(End(old, OLD), End(new, NEW)) as (a, b):
+            qa, qb = connect(a, b)
+            stream = Stream(a, qa, b, qb)
+            wait_for('the connection', lambda: 'tcp since' in agent(
+                'h1', 'pvrdma/show', new))
+            admit(port, 'fd00::/8')
+            assert stream.end()[0]['status']
+        assert 'no common address family' in agent('h1', 'pvrdma/trace', new,
+                                                   old)
+        admit(port, '10.9.0.0/16')
+    for port in new, old:
+        vsctl('del-port', port, host=host_of(port))
+
+
 def released_agent_dials():
     """h1 dials.  In the scenario "agents" h1 has today's agent."""
     upgrade_agent('h2')
@@ -385,6 +414,8 @@ ALL = [
         'an agent is upgraded under traffic': first_agent_upgraded,
         "its agent beside today's": agents_side_by_side,
         "the network's rules beside its agent": rules_beside_released_agent,
+        "NetworkPolicy's address families beside its agent":
+            families_beside_released_agent,
         'its standalone database is converted': standalone_converted}),
     Scenario('cluster', sandbox(OLD, '--hosts 3 --raft 3 --ssl --ports p1'), {
         'its clustered database is converted': cluster_converted,

@@ -187,3 +187,26 @@ peer_list_admits(const struct sset *list, const struct peer_identity *peer)
     }
     return false;
 }
+
+/* The same for packets of the address 'family', AF_INET or AF_INET6.  'peer'
+ * must have such an address.  A link-local one does not count, since every
+ * port has one. */
+bool
+peer_list_admits_by(const struct sset *list, const struct peer_identity *peer,
+                    int family)
+{
+    struct peer_identity one = *peer;
+
+    one.n_gids = 1;
+    for (size_t i = 0; i < peer->n_gids; i++) {
+        struct in6_addr ip;
+
+        memcpy(&ip, peer->gids[i], sizeof ip);
+        one.gids = &peer->gids[i];
+        if (family == (IN6_IS_ADDR_V4MAPPED(&ip) ? AF_INET : AF_INET6)
+            && !IN6_IS_ADDR_LINKLOCAL(&ip) && peer_list_admits(list, &one)) {
+            return true;
+        }
+    }
+    return false;
+}

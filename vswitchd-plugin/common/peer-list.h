@@ -43,6 +43,8 @@ struct peer_identity {
 };
 
 bool peer_list_admits(const struct sset *, const struct peer_identity *);
+bool peer_list_admits_by(const struct sset *, const struct peer_identity *,
+                         int family);
 bool peer_list_covers(const struct sset *, const char *item);
 
 bool peer_list_get_range(const char *item, uint8_t first[16],

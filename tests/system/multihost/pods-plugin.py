@@ -4,8 +4,10 @@
 
 usage: pods-plugin.py TEST...
 """
+import itertools
 import json
 import os
+import random
 import secrets
 import sys
 from pathlib import Path
@@ -13,11 +15,13 @@ from unittest import TestCase, mock
 
 sys.dont_write_bytecode = True
 sys.path.append(os.environ['PVRDMA_TESTDIR'] + '/../utilities/kubernetes')
+import network_policies  # noqa: E402
 from commands import (  # noqa: E402
-    appctl, on, run_tests, scaled, vsctl, wait_for)
+    appctl, attempt, on, run_tests, scaled, vsctl, wait_for)
 from far import peer, restart, rundir, stop  # noqa: E402
 from pvrdma_kubernetes import (  # noqa: E402
-    Problem, adapter, agent, files, networks, peers, ports, tenants)
+    Forbidden, Missing, Problem, adapter, admin, agent, files, networks, peers,
+    policies, ports, tenants)
 from verbs_peer import SUCCESS, Peer, connect, talk  # noqa: E402
 
 namespaces = {'blue': {}, 'red': {}}
@@ -220,6 +224,189 @@ def test_peers():
           host='h2')
     await_verdict('no path')
     one.end_all()
+
+
+class Cluster:
+    """Pods on both nodes, from objects in the API server's form."""
+
+    def __init__(self):
+        self.pods = {}          # By the name of the port.
+        self.nodes = {}
+        namespaces.update(blue={}, red={})
+        one.settings = two.settings = {'all_pods': pods.copy}
+
+    def start(self, node, namespace, app, *addresses, further=()):
+        name = f'{namespace}/p{len(self.pods)}'
+        pod = network_policies.make_pod(namespace, app, addresses)
+        pods[name] = policies.keep_of_pod(pod)
+        port = node.start(str(len(self.pods)), name, *addresses, *further)
+        self.pods[port], self.nodes[port] = pod, node
+        return port
+
+    def enforce(self, *objects):
+        for node in one, two:
+            node.policies = dict(enumerate(map(policies.keep, objects)))
+            node.plugin.reconcile()
+
+    def trace(self, source, target):
+        return appctl('pvrdma/trace', source, target,
+                      host=self.nodes[source].host)
+
+    def await_verdict(self, source, target, passes, context=''):
+        words = ('no path' if not passes else 'memcpy'
+                 if self.nodes[source] is self.nodes[target] else 'tcp')
+        try:
+            wait_for(words, lambda: f'verdict: {words}'
+                     in self.trace(source, target), 20)
+        except AssertionError:
+            print(self.pods[source], self.pods[target], context,
+                  self.trace(source, target), sep='\n')
+            raise
+
+    def end(self):
+        pods.clear()
+        namespaces.update(blue={}, red={})
+        for node in one, two:
+            node.policies, node.settings = {}, {}
+            node.end_all()
+
+
+def test_families():
+    def admit(app, *subnets, namespace='blue'):
+        return network_policies.make_policy(
+            namespace, {'podSelector': {'matchLabels': {'app': app}},
+                        'ingress': [{'from': [{'ipBlock': {'cidr': subnet}}
+                                              for subnet in subnets]}]})
+
+    def want(source, target, passes):
+        cluster.await_verdict(source, target, passes)
+        cluster.await_verdict(target, source, passes)
+
+    cluster, ipv4, ipv6 = Cluster(), '10.0.0.0/8', '::/0'
+    a = cluster.start(one, 'blue', 'a', '10.1.0.1', 'fd01::1')
+    b = cluster.start(two, 'blue', 'b', '10.2.0.1', 'fd02::1')
+    single = cluster.start(two, 'blue', 'single', '10.2.0.2')
+    multus = cluster.start(two, 'blue', 'single', '10.2.0.3',
+                           further=['fd09::1'])
+    red = cluster.start(two, 'red', 'b', '10.2.0.4', 'fd02::4')
+
+    # The connection has IPv4 addresses, and the pair is judged.
+    cluster.enforce(admit('a', ipv6), admit('b', ipv6))
+    want(a, b, True)
+    first, second = one.peer('0'), two.peer('1')
+    qa, qb = connect(first, second)
+    talk(first, qa, second, qb)
+    cluster.enforce(admit('a', ipv6), admit('b', ipv4), admit('single', ipv6))
+    want(a, b, False)
+    assert 'no common address family' in cluster.trace(a, b)
+    wait_for('the end of the connection', lambda: first(
+        'send', qa, 1, 64, scaled(30000))['status'] != SUCCESS)
+    first.kill()
+    second.kill()
+    cluster.await_verdict(single, single, True)
+
+    cluster.enforce(admit('single', ipv6))
+    want(a, b, True)
+    want(a, single, False)
+    want(a, multus, False)
+
+    # The addresses of these two pods make up a /31.
+    cluster.enforce(admit('a', '10.2.0.2/31'))
+    want(a, b, False)
+    want(a, single, True)
+    want(a, multus, True)
+
+    # The subnet has each port's link-local GID.
+    namespaces['blue'] = {'annotations': {'ovs-pvrdma/peers': ipv6}}
+    cluster.enforce(admit('a', ipv6))
+    want(a, b, True)
+    want(a, single, False)
+
+    # Each policy admits just what its tenant may reach.
+    namespaces['red'] = {'annotations': {'ovs-pvrdma/peers': ipv4}}
+    cluster.enforce()
+    want(a, red, True)
+    both = admit('a', ipv6), admit('b', ipv4, namespace='red')
+    for policy in both:
+        policy['spec']['ingress'].append({'from': [{'podSelector': {}}]})
+    namespaces['blue']['all_labels'] = namespaces['red']['all_labels'] = {}
+    cluster.enforce(*both)
+    want(a, red, False)
+    cluster.end()
+
+
+def test_random_policies():
+    """The agents pass a pair if and only if real packets would pass."""
+    dice = random.Random(os.environ.get('PVRDMA_TEST_SEED', '1'))
+    cluster = Cluster()
+    for pod in ((one, 'blue', 'a', '10.1.0.1', 'fd01::1'),
+                (two, 'blue', 'b', 'fd02::1', '10.2.0.1'),
+                (two, 'red', 'a', '10.2.0.2', 'fd02::2'),
+                (one, 'red', 'b', '10.1.0.2'), (two, 'blue', 'c', 'fd02::3')):
+        cluster.start(*pod)
+    totals = {'passed': 0, 'refused': 0, 'refused for the family': 0}
+    for _ in range(400 if os.environ.get('PVRDMA_FULL') == 'yes' else 12):
+        tenant = dice.choice([
+            {'labels': {'ovs-pvrdma/group': 'g'}},
+            {'annotations': {'ovs-pvrdma/peers': '10.0.0.0/8,::/0'}}])
+        for name in namespaces:
+            namespaces[name] = tenant | {'all_labels': {'team': name}}
+        objects = network_policies.generate(dice)
+        cluster.enforce(*objects)
+        for pair in itertools.combinations(cluster.pods, 2):
+            source, target = dice.sample(pair, 2)
+            a, b = cluster.pods[source], cluster.pods[target]
+            ends = [network_policies.families_admitted(objects, *order)
+                    for order in ((a, b), (b, a))]
+            passes = bool(ends[0] & ends[1])
+            if (not network_policies.addresses_of(a).keys()
+                    & network_policies.addresses_of(b).keys() and all(ends)):
+                continue        # No policy is what separates them.
+            cluster.await_verdict(source, target, passes, json.dumps(objects))
+            totals['passed' if passes else 'refused for the family'
+                   if all(ends) else 'refused'] += 1
+    print(totals)
+    assert totals['passed'] and totals['refused']
+    cluster.end()
+
+
+def test_admin_policies():
+    """tests/pods has the same with a real API server."""
+    def finding():
+        text = attempt('pvrdma-ctl', 'doctor', '--format=json',
+                       host='h1').stdout
+        return ''.join(f'{line["status"]} {line["message"]} '
+                       f'{line.get("remedy")}' for line in json.loads(text)
+                       if line['check'] == 'admin-policy')
+
+    def after(replies):
+        def get(path, **_):
+            reply = replies.get(path.removeprefix(admin.GROUP), Missing())
+            if isinstance(reply, Problem):
+                raise reply
+            return reply
+
+        one.plugin.agent.set_admin_policies(admin.survey(get))
+        return finding()
+
+    assert not finding()
+    one.start('0', 'blue/a', '10.1.0.1')
+    assert finding().startswith("warn the node's plugin has not found out")
+    assert after({}).startswith('ok')
+    assert 'has not found out' in after({'': Problem('no answer')})
+    path = '/v1/clusternetworkpolicies'
+    served = {'': {'versions': [{'version': 'v1'}]}, '/v1': {'resources': [
+        {'name': 'clusternetworkpolicies' + suffix, 'kind': 'Cluster'}
+        for suffix in ('', '/status')]}}
+    assert after(served | {path: {'items': []}}).startswith('ok')
+    text = after(served | {path: Forbidden()})
+    assert text.startswith('warn') and 'ClusterRole ovs-pvrdma-node' in text
+    text = after(served | {path: {'items': [{'metadata': {'name': name}}
+                                            for name in 'abcd']}})
+    assert text.startswith('warn RDMA between pods does not obey '
+                           'Cluster/a,Cluster/b,Cluster/c,... deny the same')
+    one.end_all()
+    assert not finding()
 
 
 def test_adapter():

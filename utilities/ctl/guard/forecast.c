@@ -194,6 +194,7 @@ describe_reported(struct port *port, const struct port_state *old)
         .pin = parse_pin(smap_get(report, "pin")), .pinned_by = "Port",
         .allowed_peers = peers ? &port->own_peers : NULL,
         .pod_namespace = port->pod_namespace,
+        .network_policy = smap_get(report, "network-policy"),
         .is_protected = smap_get_bool(report, "protected", false),
         .gateway_for = old->gateway_for,
     };

@@ -38,8 +38,9 @@ def find_preloading(pod: Json) -> dict[str, str]:
 def keep_of_pod(pod: Json) -> Json:
     ending = ('deletionTimestamp' in pod['metadata']
               or pod['status'].get('phase') in ('Succeeded', 'Failed'))
+    kept = policies.keep_of_pod(pod)
     return tenants.with_labels(pod['metadata']) | {
-        'port_names': policies.keep_of_pod(pod)['port_names'],
+        'port_names': kept['port_names'], 'addresses': kept['addresses'],
         'ending': ending, 'preloading': find_preloading(pod)}
 
 

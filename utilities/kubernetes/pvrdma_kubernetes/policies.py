@@ -2,8 +2,9 @@
 # Copyright (c) 2026 The ovs-pvrdma authors.
 """Evaluates NetworkPolicies for RoCEv2, which is UDP to port 4791 both ways.
 
-Two pods talk if each one's ingress and egress rules admit the other.  This
-module judges one pod's rules; the other's node does the same for its pod.
+Two pods talk if each one's ingress and egress rules admit the other, all in
+one address family.  This module judges one pod's rules, and the other's node
+does the same for its pod.  The agents compare the families of both lists.
 What a later Kubernetes adds to a policy selects more, and admits less."""
 import ipaddress
 from typing import Iterable, Iterator, Mapping, NamedTuple, Optional
@@ -99,6 +100,7 @@ class Selected(NamedTuple):
     policies: list[Json]
     port_names: list[str]
     namespaces: Mapping[str, Json]      # All, with their 'all_labels'.
+    addresses: list[str] = []           # Empty until the API server has them.
 
     def rules(self, peer: Peer) -> Iterator[tuple[str, list[Json]]]:
         """Yields each direction in which the pod is isolated, by the key of
@@ -139,6 +141,11 @@ class Selected(NamedTuple):
     def admits_all(self, peer: Peer) -> bool:
         return self.admitted(peer) == EVERYWHERE
 
+    def limits_addresses(self, peers: list[str]) -> bool:
+        """Returns whether the subnets of 'peers' depend on an ipBlock."""
+        return (any(map(networks.parse_subnet, peers))
+                and not self.admits_all(Peer()))
+
     def admits_none(self) -> bool:
         """Returns whether a direction has no rule that could pass RoCEv2."""
         names = [port.get('port') for one in self.policies
@@ -159,10 +166,16 @@ class Selected(NamedTuple):
         granted = [subnet for subnet in map(networks.parse_subnet, peers)
                    if subnet]
         found = networks.intersect(granted, self.admitted(Peer()))
+
+        # The agent would take a further interface's family for the pod's.
+        versions = {ipaddress.ip_address(one).version
+                    for one in self.addresses} or {4, 6}
         for pod in pods:
             space = pod['namespace']
             if space not in whole and (granted or space in named):
-                own = [*map(ipaddress.ip_network, pod['addresses'])]
+                own = [one for one
+                       in map(ipaddress.ip_network, pod['addresses'])
+                       if one.version in versions]
                 found += networks.intersect(
                     own if space in named
                     else networks.intersect(own, granted),

@@ -117,7 +117,7 @@ class Ports:
         selected = policies.Selected(
             policies.selecting(self.network_policies().values(),
                                sandbox.namespace, pod.get('all_labels', {})),
-            pod.get('port_names', []), namespaces)
+            pod.get('port_names', []), namespaces, pod.get('addresses', []))
         if not selected.policies:
             return ','.join(wide), '', notices
         if (earlier and self.rules.enforces and not selected.admits_none()
@@ -125,7 +125,10 @@ class Ports:
             return earlier.peers, earlier.policies, notices     # Not read yet.
         left, more = self.rules.obey(wide, selected,
                                      lambda: self.all_pods().values())
-        if left == wide:
+
+        # The agents compare address families only if the policies are named.
+        if left == wide and not (self.rules.enforces
+                                 and selected.limits_addresses(wide)):
             return ','.join(wide), '', notices + more
 
         # No policy keeps a pod from itself.

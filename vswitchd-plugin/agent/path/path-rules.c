@@ -290,6 +290,19 @@ is_of_pod(const struct path_port *port)
     return port && port->pod_namespace && port->pod_namespace[0];
 }
 
+static struct peer_identity
+identify(const struct path_port *port)
+{
+    return (struct peer_identity) { port->name, port->group, port->gids,
+                                    port->n_gids, port->pod_namespace };
+}
+
+static bool
+is_under_network_policy(const struct path_port *port)
+{
+    return is_of_pod(port) && port->network_policy;
+}
+
 /* Refuses if 'by', or the cluster for it, does not allow 'other', or with NULL
  * the native endpoint. */
 static bool
@@ -299,9 +312,7 @@ refuse_peer(struct path_query *q, struct path_decision *d,
     static const char guest_reason[] = "policy does not allow this peer";
     const char *whom = other ? other->name : q->gid_string;
     const struct peer_identity peer
-        = (other ? (struct peer_identity) { other->name, other->group,
-                                            other->gids, other->n_gids,
-                                            other->pod_namespace }
+        = (other ? identify(other)
            : (struct peer_identity) { .gids = (const uint8_t (*)[16]) q->gid,
                                       .n_gids = 1 });
 
@@ -321,7 +332,7 @@ refuse_peer(struct path_query *q, struct path_decision *d,
                           && strcmp(by->pod_namespace, other->pod_namespace);
 
         d->dst = NULL;
-        if (is_of_pod(by) && by->network_policy) {
+        if (is_under_network_policy(by)) {
             return refuse(q, d, PORT_ANSWER_REFUSED, guest_reason,
                           "NetworkPolicy %s of namespace %s does not admit %s "
                           "to %s: allow UDP port 4791 both ways%s",
@@ -340,6 +351,37 @@ refuse_peer(struct path_query *q, struct path_decision *d,
                       "...)", by->name, whom, SHELL_WORD(by->name));
     }
     return false;
+}
+
+/* A packet's addresses are of one family, so NetworkPolicies that admit a pair
+ * by IPv4 at one end and by IPv6 at the other pass nothing. */
+static bool
+refuse_families(struct path_query *q, struct path_decision *d)
+{
+    static const int families[] = { AF_INET, AF_INET6 };
+    const struct path_port *by = q->src, *other = q->dst;
+
+    if (!is_under_network_policy(by)) {
+        by = q->dst;
+        other = q->src;
+    }
+    if (by == other || !is_under_network_policy(by)) {
+        return false;
+    }
+
+    const struct peer_identity pod = identify(by), peer = identify(other);
+    for (size_t i = 0; i < ARRAY_SIZE(families); i++) {
+        if (peer_list_admits_by(by->allowed_peers, &peer, families[i])
+            && peer_list_admits_by(other->allowed_peers, &pod, families[i])) {
+            return false;
+        }
+    }
+    d->dst = NULL;
+    return refuse(q, d, PORT_ANSWER_REFUSED, "policy does not allow this peer",
+                  "%s, under NetworkPolicy %s of namespace %s, and %s admit "
+                  "each other in no common address family: admit the IPv4 "
+                  "addresses at both ends, or the IPv6 addresses", by->name,
+                  by->network_policy, by->pod_namespace, other->name);
 }
 
 static bool
@@ -386,7 +428,8 @@ rule_peer_allowed(struct path_query *q, struct path_decision *d)
                       "Port %s protected=false)", src->name, dst->name,
                       SHELL_WORD(src->name));
     }
-    if (refuse_peer(q, d, src, dst) || (dst && refuse_peer(q, d, dst, src))) {
+    if (refuse_peer(q, d, src, dst)
+        || (dst && (refuse_peer(q, d, dst, src) || refuse_families(q, d)))) {
         return true;
     }
     found(q, "%s", restricts_peers(src) || (dst && restricts_peers(dst))
