@@ -12,6 +12,7 @@ import os
 import re
 import sys
 import time
+from pathlib import Path
 
 sys.dont_write_bytecode = True
 import far  # noqa: E402
@@ -218,6 +219,80 @@ def test_spoofing():
         one.ends()
     db.expect(away, DENIED, 'from db to away: bridge edge')
     db.expect(near, DENIED, 'NORMAL separates them')
+
+
+def test_hidden():
+    """An absent monitor, and a false MAC on the second of three bridges, end
+    nothing and excuse no drop."""
+    net.shell('h1', '''ovs-vsctl del-port nic
+        type=$(ovs-vsctl get Bridge dvs0 datapath_type)
+        for pair in dvs0-middle middle-edge; do
+            here=${pair%-*} there=${pair#*-}
+            ovs-vsctl add-br $there -- set Bridge $there datapath_type=$type \\
+              -- add-port $here $pair -- set Interface $pair type=patch \\
+                 options:peer=$there-$here \\
+              -- add-port $there $there-$here -- set Interface $there-$here \\
+                 type=patch options:peer=$pair
+        done
+        ovs-vsctl add-port edge nic''')
+    add_flows('h1', 'dvs0', 'priority=9,udp,actions=output:99,resubmit(,1)',
+              'table=1,priority=0,actions=NORMAL',
+              f'table=1,priority=9,udp,nw_dst={away.ip},'
+              'actions=mod_vlan_vid:7,dvs0-middle')
+    add_flows('h2', 'dvs0', 'priority=9,dl_vlan=7,actions=strip_vlan,NORMAL')
+    peers = away, near, app1, app2
+    connections = [Connection(db, one) for one in peers]
+    assert all(one.passes() for one in connections)
+
+    for vlan, victim in (7, away), (0, app2):
+        net.shell('h1', f'ovs-appctl fdb/add middle middle-dvs0 {vlan} '
+                  + victim.mac)
+    time.sleep(LONGER_THAN_A_DENIAL_S)
+    assert all(one.passes() for one in connections)
+    db.expect(away, PASSES)
+
+    add_flows('h1', 'edge', drop(db, away, 'udp,dl_vlan=7'),
+              drop(db, app2, 'priority=9,udp').replace('drop', 'output:98'))
+    add_flows('h1', 'dvs0', drop(db, near, 'table=1,udp'),
+              f'table=1,udp,nw_src={db.ip},nw_dst={app1.ip},'
+              'actions=ct(table=2)',
+              'table=2,ct_state=+trk+new,ip,ct_nw_proto=17,ct_tp_dst=4791,'
+              'actions=drop', 'table=2,priority=0,actions=NORMAL')
+    for one in connections:
+        one.ends()
+    db.expect(away, DENIED, 'bridge edge', 'dl_vlan=7')
+    db.expect(near, DENIED, 'bridge dvs0, table 1')
+    db.expect(app1, DENIED, 'ct_tp_dst=4791')
+
+
+def test_loops():
+    """ofproto/trace would never end, and then take all memory.  Long traces
+    leave the switch most of its time."""
+    def memory():
+        return int(Path(f'/proc/{switch}/statm').read_text().split()[1])
+
+    switch = far.pid_of('h1', 'ovs-vswitchd')
+    connection, bystanders = Connection(db, near), Connection(app1, app2)
+    assert connection.passes() and bystanders.passes()
+    before = memory()
+    add_flows('h1', 'dvs0', f'udp,nw_src={db.ip},actions=ct(table=0)')
+    connection.ends()
+    db.expect(near, DENIED, 'too many steps', 'look for a ct()')
+    assert re.search('warn +rules +db: .*limit "loop"', doctor(db))
+    assert memory() < 2 * before
+
+    # Each step meets the switch's limit of 4,096 flows.
+    add_flows('h1', 'dvs0', f'udp,nw_src={db.ip},actions=resubmit(,1),'
+              'ct(table=0)', *(
+                  f'table={i},actions=resubmit(,{i + 1}),resubmit(,{i + 1})'
+                  for i in range(1, 11)))
+    for one in away, app1, app2:
+        db.trace(one.ip)
+    started, busy = time.monotonic(), far.processor_time(switch)
+    add_flows('h1', 'dvs0', drop(app1, app2))
+    wait_for('the end of a connection', lambda: not bystanders.passes(), 30)
+    assert far.processor_time(switch) - busy < (time.monotonic() - started) / 2
+    reset_flows()
 
 
 def test_outages():

@@ -190,6 +190,24 @@ clean_ips(const char *value, bool keep_prefixes)
     return ds_steal_cstr(&list);
 }
 
+/* Has the port 'row', or its group, a router?  Its prefix lengths then tell
+ * which peers are behind that. */
+static bool
+has_router(const struct ovsdb_idl_row *row)
+{
+    if (row->table->class_ != &pvrec_table_port) {
+        return false;
+    }
+
+    const struct pvrec_port *port = CONTAINER_OF(row, struct pvrec_port,
+                                                 header_);
+    const struct pvrec_port_group *group
+        = port->port_group ? pvctl_group_find(port->switch_, port->port_group)
+                           : NULL;
+    return smap_get(&port->options, "router-mac")
+           || (group && smap_get(&group->options, "router-mac"));
+}
+
 static char *
 clean_word(const char *value)
 {
@@ -223,7 +241,7 @@ clean_port_option(const struct ovsdb_idl_row *row, const char *key,
         return clean_word(value);
     }
     if (!strcmp(key, "ip")) {
-        return clean_ips(value, dhcp_setting_is_given(row));
+        return clean_ips(value, dhcp_setting_is_given(row) || has_router(row));
     }
     if (!strcmp(key, "mac") && parsed(value_parse_mac(value, &mac))) {
         return xasprintf(ETH_ADDR_FMT, ETH_ADDR_ARGS(mac));

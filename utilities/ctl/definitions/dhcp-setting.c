@@ -100,8 +100,7 @@ dhcp_setting_inherit(const struct ovsdb_idl_row *row, struct smap *options)
     }
 }
 
-/* Has 'row' or its group the setting, be it true or false?  Only then do the
- * row's addresses keep their prefix lengths. */
+/* Has 'row' or its group the setting, be it true or false? */
 bool
 dhcp_setting_is_given(const struct ovsdb_idl_row *row)
 {

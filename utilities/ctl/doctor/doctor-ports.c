@@ -303,7 +303,8 @@ check_crash(struct doctor *doctor, const char *name, const struct json *port)
 }
 
 /* Lists the peers that the network's rules do not clearly pass.  A denial that
- * is obeyed is what the operator asked for. */
+ * is obeyed is what the operator asked for, unless a limit of the traces may
+ * have caused it.  Guests of two tenants seldom have a router between them. */
 static void
 check_rules(struct doctor *doctor, const char *name, const struct json *port)
 {
@@ -315,8 +316,15 @@ check_rules(struct doctor *doctor, const char *name, const struct json *port)
         const char *peer = probe_get_string(pair, "peer_port");
         const char *reason = probe_get_string(pair, "reason");
         const char *partial = probe_get_string(pair, "partial");
+        const char *cause = probe_get_string(pair, "cause");
 
-        if (is_denied && probe_get(pair, "ignored", JSON_TRUE)) {
+        if (cause[0] && strcmp(cause, "no-router") != 0) {
+            doctor_report(doctor, DOCTOR_WARN, "rules",
+                          probe_get_string(pair, "remedy"), "%s: the traces "
+                          "cannot follow RoCEv2 %s (limit \"%s\" of "
+                          "Documentation/topics/rules.rst)", name, reason,
+                          cause);
+        } else if (is_denied && probe_get(pair, "ignored", JSON_TRUE)) {
             doctor_report(doctor, DOCTOR_WARN, "rules", "allow UDP port 4791 "
                           "both ways, or set options:router-mac, before you "
                           "remove other_config:pvrdma-rules", "%s reaches %s "

@@ -226,7 +226,8 @@ define_identity(struct port *port, const struct port_state *old,
     port->path.vm_companion = has_companion && old->has_vm;
     port->is_retraced = has_companion
                         && (is_other || differs(old, new, "mac")
-                            || differs(old, new, "router-mac"));
+                            || differs(old, new, "router-mac")
+                            || (o->has_router_mac && differs(old, new, "ip")));
 }
 
 /* A host may withhold hca=trusted, so that counts only where it has worked. */
