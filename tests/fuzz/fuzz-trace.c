@@ -16,9 +16,6 @@
 #include "packets.h"
 #include "util.h"
 
-/* A hash makes up to 256 rounds, and a guess twice as many. */
-#define MAX_CALLS (2 * 256 * WALK_MAX_STEPS)
-
 static void
 walk_by(const struct half_question *q, const struct switch_ports *ports,
         const char *text, const char *end, struct walk_result *result)
@@ -27,7 +24,7 @@ walk_by(const struct half_question *q, const struct switch_ports *ports,
     bool has_actions = false;
 
     for (int n = 0; walk_next(walk, q, ports, result); n++) {
-        FUZZ_CHECK(n < MAX_CALLS);
+        FUZZ_CHECK(n < WALK_MAX_STEPS);
         walk_take(walk, q, ports, text, "");
         has_actions = has_actions || strstr(text, "\nDatapath actions: ");
         text = strchr(text, '\0') < end ? strchr(text, '\0') + 1 : text;

@@ -231,7 +231,7 @@ test_walk_tracker(void)
               && strstr(last_flow, ",ct_tp_dst=4791,reg3=0x5,tun_id=0x7"));
 
     CU_ASSERT_EQUAL(WALK(TRACKS), FINDING_DROP);
-    CU_ASSERT(n_calls == WALK_MAX_STEPS && result.half.cause == CAUSE_LOOP);
+    CU_ASSERT(n_calls == WALK_MAX_DEPTH && result.half.cause == CAUSE_LOOP);
 
     /* A fork's stack is lost. */
     CU_ASSERT_EQUAL(WALK(TRACKS, FLOW DO("pop:NXM_NX_REG0[]")

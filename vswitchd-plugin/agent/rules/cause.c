@@ -26,7 +26,7 @@ static const struct cause_words words[N_CAUSES] = {
         "let each bucket deliver UDP port 4791" },
     [CAUSE_MEDIA] = {
         "media", "the two directions take different kinds of uplink",
-        "put both guests on VLANs, or both on one kind of tunnel" },
+        "put the router on one of the two hosts, or tunnel both ways" },
     [CAUSE_OUTER_ROUTER] = {
         "outer-router", "its router is on neither host",
         "use one network, or a distributed router" },

@@ -94,7 +94,8 @@ find_inward_starts(const struct half_question *q,
             continue;
         }
         if (!in && !is_wireless) {
-            cause = MAX(cause, CAUSE_MEDIA);
+            cause = MAX(cause, m == MEDIUM_TUNNEL && q->is_tunnel_astray
+                               ? CAUSE_THIRD_HOST : CAUSE_MEDIA);
             continue;
         }
 

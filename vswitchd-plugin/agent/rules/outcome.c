@@ -276,6 +276,14 @@ is_patch_beside(const struct switch_port *port, const void *event)
            && port->ofport != e->headers.seen.in_port.ofp_port;
 }
 
+static bool
+is_uplink_beside(const struct switch_port *port, const void *event)
+{
+    const struct trace_event *e = event;
+
+    return port->kind != SWITCH_PORT_LOCAL && is_on_bridge(port, e->bridge);
+}
+
 /* NORMAL passes toward a receiver that no Ethernet leads to. */
 static void
 note_normal(struct outcome *o, const struct outcome_scene *s,
@@ -295,6 +303,12 @@ note_normal(struct outcome *o, const struct outcome_scene *s,
                           && !switch_ports_lead_to(s->ports, e->bridge,
                                                    OFPP_NONE, is_patch_beside,
                                                    e);
+    }
+    if (q->from.is_local && q->to.is_local
+        && !eth_addr_equals(e->headers.real.dl_dst, q->to.mac)
+        && switch_ports_lead_to(s->ports, e->bridge, OFPP_NONE,
+                                is_uplink_beside, e)) {
+        outcome_note_cause(o, CAUSE_OUTER_ROUTER);
     }
     o->is_away |= misses_way(o, s, e);
     if (!strcmp(o->bridge, e->bridge)) {

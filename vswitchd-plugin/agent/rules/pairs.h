@@ -55,6 +55,7 @@ struct probe {
     long long int due;
 
     struct walk *walk;          /* The one under way, or NULL. */
+    bool is_second_look;        /* The walk before it has found a new drop. */
 };
 
 struct pair {

@@ -193,19 +193,22 @@ set_header(char *header, struct frame *frame)
     return ok;
 }
 
+/* A new entry takes the place of the oldest one. */
 static struct trace_commit *
 find_commit(struct trace_commits *c, uint32_t key, bool adds)
 {
-    for (size_t i = 0; i < c->n; i++) {
+    for (size_t i = 0; i < MIN(c->n, ARRAY_SIZE(c->entries)); i++) {
         if (c->entries[i].key == key) {
             return &c->entries[i];
         }
     }
-    if (!adds || c->n == ARRAY_SIZE(c->entries)) {
+    if (!adds) {
         return NULL;
     }
-    c->entries[c->n] = (struct trace_commit) { .key = key };
-    return &c->entries[c->n++];
+
+    struct trace_commit *commit = &c->entries[c->n++ % ARRAY_SIZE(c->entries)];
+    *commit = (struct trace_commit) { .key = key };
+    return commit;
 }
 
 /* Nothing replies to a packet of RoCEv2, so its connection stays new. */
@@ -228,7 +231,7 @@ track(struct parser *p, struct flow *flow, char *args)
     struct trace_commit *commit
         = find_commit(p->commits, flow_hash_5tuple(flow, flow->ct_zone),
                       commits);
-    bool ok = commit || !commits;
+    bool ok = true;
     flow->ct_mark = commit ? commit->mark : 0;
     flow->ct_label = commit ? commit->label : OVS_U128_ZERO;
     for (char *item; ok && commits && (item = take_item(&args));) {

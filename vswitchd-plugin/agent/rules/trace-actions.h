@@ -39,8 +39,8 @@ struct trace_commits {
         uint32_t key;           /* A hash of the zone and the headers. */
         uint32_t mark;
         ovs_u128 label;
-    } entries[16];
-    size_t n;
+    } entries[64];
+    size_t n;                   /* With those that have been replaced. */
 };
 
 void trace_actions_parse(const char *line, const struct flow *sent,

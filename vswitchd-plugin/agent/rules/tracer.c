@@ -32,9 +32,10 @@ COVERAGE_DEFINE(rules_trace);
 #define ROUTINE_MS 1000         /* Between two traces of a probe... */
 #define ASKING_MS 100           /* ...and while a guest waits for the first. */
 
-/* The pause that a walk earns.  A long answer earns more, so that no flows can
- * make the traces keep ovs-vswitchd busy. */
-#define WALK_US 3500
+/* The pause that a walk earns, and each call.  A long answer earns more, so
+ * that no flows can make the traces keep ovs-vswitchd busy. */
+#define WALK_US 3000
+#define CALL_US 350
 #define BYTES_PER_US 8
 
 /* For so much the pauses may be put off: to begin a walk, and to go on. */
@@ -139,7 +140,8 @@ is_tunnel_astray(const struct pair *pair, const char *own_port)
         = &pair->crossing.frames[MEDIUM_TUNNEL].tunnel.remote;
     const struct port *port = registry_lookup(own_port);
 
-    if (!ipv6_addr_is_set(end) || (port && ipv6_addr_equals(end, &port->tunnel))
+    if (!ipv6_addr_is_set(end)
+        || (port && ipv6_addr_equals(end, &port->tunnel))
         || ipv6_addr_equals(end, &pair->departure.crossing
                                       .frames[MEDIUM_TUNNEL].tunnel.local)) {
         return false;
@@ -196,6 +198,7 @@ finish(struct probe *probe, struct half *half)
     probe->half = *half;
     walk_destroy(probe->walk);
     probe->walk = NULL;
+    probe->is_second_look = false;
     pair_update(pair);
 
     if (probe->timer.is_running && !was_dropping) {
@@ -278,6 +281,14 @@ static void
 take_result(struct probe *probe, const struct half_question *q,
             struct walk_result *r)
 {
+    /* A port may have gone since the last list of them. */
+    if (r->half.finding == FINDING_DROP && probe->half.finding == FINDING_PASS
+        && !probe->is_second_look) {
+        probe->is_second_look = true;
+        ports_read_at = ports_read_at == LLONG_MAX ? LLONG_MAX : LLONG_MIN;
+        probe_restart(probe);
+        return;
+    }
     if (r->half.finding == FINDING_DROP && r->bare_bridge[0]
         && probe->pair->verdict.value != PATH_VERDICT_DENIED
         && !doubt_drop(probe, r->bare_bridge, &r->half)) {
@@ -299,7 +310,9 @@ earn_pause(long long int us)
 static void
 earn_pause_by(const char *answer)
 {
-    earn_pause(answer ? (long long int) strlen(answer) / BYTES_PER_US : 0);
+    long long int size = answer ? (long long int) strlen(answer) : 0;
+
+    earn_pause(MAX(CALL_US, size / BYTES_PER_US));
 }
 
 /* A long walk leaves a call 'spare', so that all probes get their turns. */

@@ -28,6 +28,7 @@ struct step {
     struct walk_call call;
     struct trace_headers headers;
     char *pipeline;             /* As in struct trace_event. */
+    int depth;
     bool is_resumed;            /* After the connection tracker. */
     bool is_detour;             /* It is left out once the packet arrives. */
 };
@@ -36,7 +37,8 @@ struct step {
  * has counted. */
 struct round {
     struct ovs_list steps;      /* The first one is being asked. */
-    int n_steps;                /* With those that are done. */
+    int depth;                  /* Of the step that is being read, or 0. */
+    int n_steps;                /* Of the whole walk. */
     struct sset bridges;        /* Those that the packet has been on. */
     struct trace_commits commits;
     struct outcome outcome;
@@ -104,7 +106,7 @@ add_step(struct round *r, const char *bridge, const struct trace_headers *h,
 {
     struct ds flow = DS_EMPTY_INITIALIZER;
 
-    if (r->n_steps == WALK_MAX_STEPS) {
+    if (r->depth == WALK_MAX_DEPTH || r->n_steps == WALK_MAX_STEPS) {
         outcome_note_cause(&r->outcome, CAUSE_LOOP);
         ds_destroy(actions);
         return NULL;
@@ -117,6 +119,7 @@ add_step(struct round *r, const char *bridge, const struct trace_headers *h,
     step->call = (struct walk_call) { { xstrdup(bridge), ds_steal_cstr(&flow),
                                         ds_steal_cstr(actions) } };
     step->headers = *h;
+    step->depth = r->depth + 1;
     step->pipeline = xstrdup(pipeline);
     ovs_list_push_back(&r->steps, &step->node);
     return step;
@@ -136,7 +139,7 @@ add_start(struct walk *walk, const struct half_question *q,
     struct step *step = add_step(&walk->round, start->bridge,
                                  &(struct trace_headers) { *flow, *flow }, "",
                                  &actions);
-    if (!q->from.is_local && start->port
+    if (step && !q->from.is_local && start->port
         && start->port->kind == SWITCH_PORT_TUNNEL) {
         struct ds key = DS_EMPTY_INITIALIZER;
         char **arguments = step->call.arguments;
@@ -324,6 +327,7 @@ walk_take(struct walk *walk, const struct half_question *q,
                                      struct step, node);
     struct trace_text t;
 
+    r->depth = step->depth;
     trace_text_parse(answer ? answer : "", &step->headers, ports, &t);
     if (t.actions) {
         struct trace_actions actions;
@@ -359,7 +363,7 @@ begin_round(struct walk *walk, const struct half_question *q,
     size_t n = half_find_starts(q, ports, by_router, starts, &half);
 
     walk->has_begun = true;
-    r->n_steps = 0;
+    r->depth = 0;
     sset_clear(&r->bridges);
     r->commits.n = 0;
     r->has_failed = half.finding != FINDING_DROP;

@@ -36,7 +36,8 @@
 #include "agent/rules/half.h"
 
 #define WALK_COMMAND "ofproto/trace-packet-out"
-#define WALK_MAX_STEPS 32
+#define WALK_MAX_DEPTH 32       /* Steps that follow from each other. */
+#define WALK_MAX_STEPS 1024
 
 struct walk_call {
     char *arguments[3];         /* Of WALK_COMMAND. */
