@@ -224,7 +224,8 @@ test_walk_tracker(void)
             "recirc(0x1a)") SECTION("ct_mark=0x7,udp,reg3=0x5,tun_ttl=0"),
         DELIVERS), FINDING_PASS);
     CU_ASSERT_STRING_EQUAL(last_actions,
-                           "set_field:0x5->tun_metadata0,resubmit(,2)");
+                           "load:5->in_port,set_field:0x5->tun_metadata0,"
+                           "resubmit(,2)");
     CU_ASSERT(strstr(last_flow, ",ip_src=10.1.0.1,")
               && strstr(last_flow, ",ct_state=0x61,ct_zone=0x3,ct_mark=0x2,"
                         "ct_nw_proto=17,ct_nw_src=10.9.0.1,")

@@ -124,6 +124,29 @@ is_for_guest(const struct flow *flow, const struct half_end *to,
            && flow->tp_dst == htons(FRAME_ROCE_PORT);
 }
 
+static bool
+is_to_peers_host(const struct half_question *q, const struct frame *frame)
+{
+    const struct in6_addr *remote = &frame->tunnel.remote;
+
+    return ipv6_addr_equals(remote, &q->to.tunnel)
+           || (q->peers && ipv6_addr_equals(
+                   remote, &q->peers->frames[MEDIUM_TUNNEL].tunnel.local));
+}
+
+/* While the tunnel to the peer's host is away, a flood still takes others. */
+static bool
+is_makeshift(const struct outcome_scene *s, const struct frame *frame)
+{
+    const struct half_question *q = s->q;
+
+    return has_lost_tunnel(q, s->ports)
+           || (q->own && q->own->crossing.takes[MEDIUM_TUNNEL]
+               && !is_to_peers_host(q, frame)
+               && !switch_ports_lookup(s->ports,
+                                       q->own->ports[MEDIUM_TUNNEL].name));
+}
+
 /* Of a flood's many outputs, a tunnel to the peer's host is preferred, then a
  * NIC to a veth, a frame to the peer itself, and a link that is up.  A
  * mirror's copy may differ from the packet of 'e' by its tunnel's key alone.
@@ -133,12 +156,8 @@ depart(struct outcome *o, const struct half_question *q,
        const struct trace_event *e, const struct switch_port *port,
        const struct frame *frame)
 {
-    const struct in6_addr *remote = &frame->tunnel.remote;
     bool is_tunnel = port->kind == SWITCH_PORT_TUNNEL;
-    bool is_to_host = is_tunnel
-        && (ipv6_addr_equals(remote, &q->to.tunnel)
-            || (q->peers && ipv6_addr_equals(
-                    remote, &q->peers->frames[MEDIUM_TUNNEL].tunnel.local)));
+    bool is_to_host = is_tunnel && is_to_peers_host(q, frame);
     bool has_key = is_tunnel && htonll(frame->tunnel.key)
                                 == e->headers.seen.tunnel.tun_id;
     int score = ((int) port->kind + is_to_host) << 3 | has_key << 2
@@ -191,10 +210,8 @@ note_goal(struct outcome *o, const struct outcome_scene *s,
             o->has_arrived = true;
         } else if (frame_has_two_tags(&out->frame.flow)) {
             outcome_note_cause(o, CAUSE_ACTION);
-        } else if (port->kind == SWITCH_PORT_TUNNEL
-                   && has_lost_tunnel(s->q, s->ports)) {
-            continue;
-        } else {
+        } else if (port->kind != SWITCH_PORT_TUNNEL
+                   || !is_makeshift(s, &out->frame)) {
             o->has_arrived = true;
             depart(o, s->q, e, port, &out->frame);
         }
@@ -277,40 +294,46 @@ is_patch_beside(const struct switch_port *port, const void *event)
 }
 
 static bool
-is_uplink_beside(const struct switch_port *port, const void *event)
+is_uplink(const struct switch_port *port, const void *bridge)
 {
-    const struct trace_event *e = event;
-
-    return port->kind != SWITCH_PORT_LOCAL && is_on_bridge(port, e->bridge);
+    return (port->kind != SWITCH_PORT_LOCAL || port->is_mirrors_nic)
+           && (!bridge || is_on_bridge(port, bridge));
 }
 
-/* NORMAL passes toward a receiver that no Ethernet leads to. */
+/* Does no Ethernet lead from the action NORMAL of 'e' to the receiver, so that
+ * no further rule can apply? */
+static bool
+ends_ethernet(const struct outcome *o, const struct outcome_scene *s,
+              const struct trace_event *e)
+{
+    const struct half_question *q = s->q;
+
+    if (q->to.is_local && !q->to.companion) {
+        return true;
+    }
+    return (q->to.is_local
+            ? half_is_wireless(q) && leads_on(s, e)
+            : !knows_uplink(q) && !has_lost_tunnel(q, s->ports)
+              && !switch_ports_lead_to(s->ports, o->start, OFPP_NONE,
+                                       is_uplink, NULL))
+           && !switch_ports_lead_to(s->ports, e->bridge, OFPP_NONE,
+                                    is_patch_beside, e);
+}
+
 static void
 note_normal(struct outcome *o, const struct outcome_scene *s,
             const struct trace_event *e)
 {
     const struct half_question *q = s->q;
 
-    if (q->to.is_local) {
-        o->has_arrived |= !q->to.companion
-                          || (half_is_wireless(q) && leads_on(s, e)
-                              && !switch_ports_lead_to(
-                                  s->ports, e->bridge, OFPP_NONE,
-                                  is_patch_beside, e));
-    } else if (!knows_uplink(q) && !has_lost_tunnel(q, s->ports)) {
-        o->has_arrived |= !switch_ports_lead_to(s->ports, o->start, OFPP_NONE,
-                                                outcome_is_goal, q)
-                          && !switch_ports_lead_to(s->ports, e->bridge,
-                                                   OFPP_NONE, is_patch_beside,
-                                                   e);
-    }
+    o->has_arrived |= ends_ethernet(o, s, e);
+    o->is_away |= misses_way(o, s, e);
     if (q->from.is_local && q->to.is_local
         && !eth_addr_equals(e->headers.real.dl_dst, q->to.mac)
-        && switch_ports_lead_to(s->ports, e->bridge, OFPP_NONE,
-                                is_uplink_beside, e)) {
+        && switch_ports_lead_to(s->ports, e->bridge, OFPP_NONE, is_uplink,
+                                e->bridge)) {
         outcome_note_cause(o, CAUSE_OUTER_ROUTER);
     }
-    o->is_away |= misses_way(o, s, e);
     if (!strcmp(o->bridge, e->bridge)) {
         o->detail = ", whose action NORMAL separates them";
     }

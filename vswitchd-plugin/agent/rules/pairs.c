@@ -51,6 +51,7 @@ probe_schedule(struct probe *probe, enum probe_queue queue, long long int due)
     static uint32_t order;
 
     probe_stop(probe);
+    due = MAX(due, probe->not_before);
     probe->due = due;
     probe->queue = &queues[queue];
     heap_insert(probe->queue, &probe->node,

@@ -53,6 +53,7 @@ struct probe {
     struct heap_node node;
     struct heap *queue;         /* NULL while the switch is asked. */
     long long int due;
+    long long int not_before;   /* It pays for a very long answer. */
 
     struct walk *walk;          /* The one under way, or NULL. */
     bool is_second_look;        /* The walk before it has found a new drop. */

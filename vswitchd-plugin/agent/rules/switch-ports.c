@@ -205,7 +205,8 @@ describe_interface(struct switch_ports *ports, const struct ovsrec_port *row,
     port->is_bonded = row->n_interfaces > 1;
     port->is_live = nullable_string_is_equal(iface->link_state, "up")
                     && (!iface->n_lacp_current || iface->lacp_current[0]);
-    if (!strcmp(driver, "tun") || !strcmp(iface->type, "internal")
+    if (!strcmp(driver, "tun") || !strcmp(driver, "dummy")
+        || !strcmp(iface->type, "internal")
         || smap_get(&iface->external_ids, "iface-id")
         || smap_get(&iface->external_ids, "attached-mac")) {
         demote(ports, iface->name, SWITCH_PORT_LOCAL);
@@ -253,6 +254,7 @@ switch_ports_describe(struct switch_ports *ports,
                 &ports->by_name, to->interfaces[j]->name);
 
             if (port) {
+                port->is_mirrors_nic |= port->kind == SWITCH_PORT_NIC;
                 port->kind = SWITCH_PORT_LOCAL;
                 port->is_switched = false;
             }

@@ -43,6 +43,7 @@ struct switch_port {
     uint32_t number;            /* In the datapath; tunnels share theirs. */
     enum switch_port_kind kind;
     char peer[64];              /* Of a patch port, which has no 'number'. */
+    bool is_mirrors_nic;        /* It would be a NIC but for a mirror. */
     bool is_bonded;
     bool is_live;               /* Its link and LACP are up. */
 

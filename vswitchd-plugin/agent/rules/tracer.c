@@ -38,6 +38,9 @@ COVERAGE_DEFINE(rules_trace);
 #define CALL_US 350
 #define BYTES_PER_US 8
 
+/* A longer pause holds up only the probes that earn such pauses. */
+#define LONG_PAUSE_US 10000
+
 /* For so much the pauses may be put off: to begin a walk, and to go on. */
 #define BEGIN_CREDIT_US 20000
 #define STEP_CREDIT_US 200000
@@ -307,12 +310,20 @@ earn_pause(long long int us)
     paused_until_us = MAX(paused_until_us, time_usec()) + us;
 }
 
+/* 'probe' has got 'answer'.  Either may be NULL. */
 static void
-earn_pause_by(const char *answer)
+earn_pause_by(struct probe *probe, const char *answer)
 {
-    long long int size = answer ? (long long int) strlen(answer) : 0;
+    static long long int long_until_us;
+    long long int us = answer ? (long long int) strlen(answer) / BYTES_PER_US
+                              : 0;
 
-    earn_pause(MAX(CALL_US, size / BYTES_PER_US));
+    if (probe && us > LONG_PAUSE_US) {
+        long_until_us = MAX(long_until_us, time_usec()) + us;
+        probe->not_before = long_until_us / 1000;
+        us = 0;
+    }
+    earn_pause(MAX(CALL_US, us));
 }
 
 /* A long walk leaves a call 'spare', so that all probes get their turns. */
@@ -334,7 +345,7 @@ go_on(struct probe *probe, const struct half_question *q, int spare)
 
     if (!call) {
         take_result(probe, q, &result);
-    } else if (!may_call(spare)) {
+    } else if (!may_call(spare) || probe->not_before > time_msec()) {
         probe_schedule(probe, PROBE_URGENT, time_msec());
     } else {
         VLOG_DBG("%s to %s: "WALK_COMMAND" %s '%s' '%s'", q->from.port,
@@ -353,7 +364,7 @@ take_step(void *probe_, const char *text, const char *error)
     struct half_question q = { };
     struct half half;
 
-    earn_pause_by(text);
+    earn_pause_by(probe, text);
     if (make_question(probe, &q, &half)) {
         walk_take(probe->walk, &q, &ports, text, error);
         go_on(probe, &q, 1);
@@ -370,7 +381,7 @@ take_ports(void *aux OVS_UNUSED, const char *text,
     const struct ovsrec_bridge *br;
     struct pair *pair;
 
-    earn_pause_by(text);
+    earn_pause_by(NULL, text);
     switch_ports_uninit(&ports);
     switch_ports_init(&ports, text ? text : "");
     OVSREC_BRIDGE_FOR_EACH (br, idl) {

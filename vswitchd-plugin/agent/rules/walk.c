@@ -23,6 +23,8 @@
 #define FIRST_HASH 0x80000000
 #define MAX_HASH_MASK 0xff
 
+#define MAX_ANSWERS_SIZE (8 << 20)
+
 struct step {
     struct ovs_list node;
     struct walk_call call;
@@ -38,7 +40,8 @@ struct step {
 struct round {
     struct ovs_list steps;      /* The first one is being asked. */
     int depth;                  /* Of the step that is being read, or 0. */
-    int n_steps;                /* Of the whole walk. */
+    int n_steps;                /* Of the whole walk... */
+    size_t answers_size;        /* ...and so is this. */
     struct sset bridges;        /* Those that the packet has been on. */
     struct trace_commits commits;
     struct outcome outcome;
@@ -106,7 +109,8 @@ add_step(struct round *r, const char *bridge, const struct trace_headers *h,
 {
     struct ds flow = DS_EMPTY_INITIALIZER;
 
-    if (r->depth == WALK_MAX_DEPTH || r->n_steps == WALK_MAX_STEPS) {
+    if (r->depth == WALK_MAX_DEPTH || r->n_steps == WALK_MAX_STEPS
+        || r->answers_size > MAX_ANSWERS_SIZE) {
         outcome_note_cause(&r->outcome, CAUSE_LOOP);
         ds_destroy(actions);
         return NULL;
@@ -152,17 +156,7 @@ add_start(struct walk *walk, const struct half_question *q,
     }
 }
 
-/* The actions that bring back what the flow of a step cannot say. */
-static struct ds
-restore(const struct trace_event *e)
-{
-    struct ds actions = DS_EMPTY_INITIALIZER;
-
-    ds_put_format(&actions, "%s%s", e->headers.seen.in_port.ofp_port
-                  ? "" : "set_field:0->in_port,", e->tunnel_actions);
-    return actions;
-}
-
+/* An action sets the input port, whose checks the packet has behind it. */
 static void
 add_fork(struct round *r, const struct trace_event *e,
          const struct trace_actions *datapath)
@@ -174,11 +168,13 @@ add_fork(struct round *r, const struct trace_event *e,
         if (out->is_recirculation && out->number == e->recirc_id
             && frame_headers_equal(&flow, &e->headers.real)
             && !frame_has_two_tags(&flow)) {
-            struct ds actions = restore(e);
+            struct ds actions = DS_EMPTY_INITIALIZER;
 
-            flow.in_port = e->headers.seen.in_port;
+            flow.in_port.ofp_port = OFPP_NONE;
             flow.pkt_mark = e->headers.seen.pkt_mark;
-            ds_put_format(&actions, "resubmit(,%d)", e->table);
+            ds_put_format(&actions, "load:%u->in_port,%sresubmit(,%d)",
+                          ofp_to_u16(e->headers.seen.in_port.ofp_port),
+                          e->tunnel_actions, e->table);
 
             struct step *step = add_step(
                 r, e->bridge, &(struct trace_headers) { flow, flow },
@@ -223,11 +219,7 @@ spell_flood(const struct round *r, const struct outcome_scene *s,
             || leads_back(r, s->ports, port) != is_detour) {
             continue;
         }
-        if (actions.length) {
-            ds_put_char(&actions, ',');
-        } else {
-            actions = restore(e);
-        }
+        ds_put_cstr(&actions, actions.length ? "," : e->tunnel_actions);
         ds_put_format(&actions, "clone(load:%#x->vlan_tci,output:%u)",
                       vlan && vlan != port->untagged_vlan ? tci | VLAN_CFI : 0,
                       ofp_to_u16(port->ofport));
@@ -280,6 +272,9 @@ take_events(struct walk *walk, const struct outcome_scene *s,
     if (is_wrong || t->is_incomplete) {
         outcome_note_cause(&r->outcome, CAUSE_ACTION);
     }
+    if (t->has_failed) {
+        outcome_note_cause(&r->outcome, CAUSE_LOOP);
+    }
     walk->hash_mask |= t->hash_mask;
 
     for (size_t i = 0; i < t->n_events; i++) {
@@ -328,6 +323,7 @@ walk_take(struct walk *walk, const struct half_question *q,
     struct trace_text t;
 
     r->depth = step->depth;
+    r->answers_size += answer ? strlen(answer) : 0;
     trace_text_parse(answer ? answer : "", &step->headers, ports, &t);
     if (t.actions) {
         struct trace_actions actions;
