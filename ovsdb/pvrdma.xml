@@ -377,6 +377,23 @@
     <column name="crashed_at">
       When the VM's device last crashed, in ms since 1970; or 0.
     </column>
+    <column name="ruled">
+      True if the port's bridge has a controller or
+      <code>fail_mode=secure</code>, and enforces its rules.  Empty if the
+      agent is of release 0.9.0, or has yet to find <ref column="kept_peers"/>.
+    </column>
+    <column name="kept_peers">
+      The ports and addresses that the port was using when it left an agent of
+      release 0.9.0, and that it would otherwise reach only with a VLAN or a
+      list of peers.
+    </column>
+    <column name="companion_ip">
+      The port's <code>options:companion-ip</code>, or empty.
+    </column>
+    <column name="companion_mac">
+      With <ref column="companion_ip"/>: the companion's MAC, or empty while
+      the companion is not on the bridge.
+    </column>
     <column name="options">
       What the host tells others of its port: <code>trust</code>,
       <code>hca</code> (<code>trusted</code>, or <code>transport</code> with a

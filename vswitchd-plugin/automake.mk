@@ -367,6 +367,8 @@ libpvrdma_agent_a_SOURCES = \
 	vswitchd-plugin/agent/port/refusals.h \
 	vswitchd-plugin/agent/port/registry.c \
 	vswitchd-plugin/agent/port/registry.h \
+	vswitchd-plugin/agent/port/reprieve.c \
+	vswitchd-plugin/agent/port/reprieve.h \
 	vswitchd-plugin/agent/port/roce-port.c \
 	vswitchd-plugin/agent/port/roce-port.h \
 	vswitchd-plugin/agent/port/separation.c \
@@ -389,6 +391,8 @@ libpvrdma_agent_a_SOURCES = \
 	vswitchd-plugin/agent/report/gateway-report.h \
 	vswitchd-plugin/agent/report/health.c \
 	vswitchd-plugin/agent/report/health.h \
+	vswitchd-plugin/agent/report/kept-peers.c \
+	vswitchd-plugin/agent/report/kept-peers.h \
 	vswitchd-plugin/agent/report/live-connections.c \
 	vswitchd-plugin/agent/report/live-connections.h \
 	vswitchd-plugin/agent/report/live-paths.c \

@@ -29,6 +29,7 @@ tests_unit_test_agent_SOURCES = \
 	tests/unit/agent/test-port-msg.c \
 	tests/unit/agent/test-port-options.c \
 	tests/unit/agent/test-rules.c \
+	tests/unit/agent/test-separation.c \
 	tests/unit/agent/test-stall-guard.c \
 	tests/unit/agent/test-stream-machine.c \
 	tests/unit/agent/test-ticket.c \

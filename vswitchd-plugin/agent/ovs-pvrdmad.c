@@ -47,6 +47,7 @@
 #include "agent/privileges.h"
 #include "agent/report/array-work.h"
 #include "agent/report/commands.h"
+#include "agent/report/kept-peers.h"
 #include "agent/report/top.h"
 #include "agent/report/trace.h"
 #include "agent/report/vm-health.h"
@@ -488,6 +489,7 @@ run_once(struct ovs_view *view, struct host_config *hc)
     trace_run();
     array_work_run();
     vm_health_run();
+    kept_peers_run();
     state_writer_run();
     active_ports_prune();
 }
@@ -512,6 +514,7 @@ wait_once(const struct agent_exit *exit, struct ovs_view *view,
     top_wait();
     trace_wait();
     vm_health_wait();
+    kept_peers_wait();
     state_writer_wait();
     events_wait();
     unixctl_server_wait(unixctl);

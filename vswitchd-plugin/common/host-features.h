@@ -16,6 +16,7 @@
 #define HOST_FEATURE_HANDOVER "gateway-handover"
 
 /* The last release lacks these. */
+#define HOST_FEATURE_COMPANION_IP "companion-ip"
 #define HOST_FEATURE_IDS "port-ids"
 #define HOST_FEATURE_ROUTES "dhcp-routes"
 #define HOST_FEATURE_RULES "network-rules"

@@ -13,6 +13,7 @@
 #include "common/setting.h"
 #include "common/value.h"
 #include "packets.h"
+#include "openvswitch/dynamic-string.h"
 #include "sset.h"
 #include "util.h"
 
@@ -209,4 +210,22 @@ peer_list_admits_by(const struct sset *list, const struct peer_identity *peer,
         }
     }
     return false;
+}
+
+/* Returns 'list' as an operator would type it, sorted and malloc()ed. */
+char *
+peer_list_format(const struct sset *list)
+{
+    static const char ipv4[] = "::ffff:";
+    struct ds text = DS_EMPTY_INITIALIZER;
+    const char **items = sset_sort(list);
+
+    for (size_t i = 0; i < sset_count(list); i++) {
+        bool is_ipv4 = !strncmp(items[i], ipv4, strlen(ipv4));
+
+        ds_put_format(&text, "%s%s", i ? "," : "",
+                      items[i] + (is_ipv4 ? strlen(ipv4) : 0));
+    }
+    free((void *) items);
+    return ds_steal_cstr(&text);
 }

@@ -52,6 +52,7 @@ bool peer_list_get_range(const char *item, uint8_t first[16],
 const char *peer_list_get_group(const char *item);
 const char *peer_list_get_namespace(const char *item);
 bool peer_list_is_port(const char *item);
+char *peer_list_format(const struct sset *);
 char *peer_list_clean_subnet(const char *);
 
 #endif /* common/peer-list.h */

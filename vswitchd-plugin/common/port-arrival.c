@@ -72,6 +72,39 @@ compare_roce(const struct ovsdb_idl *idl,
            : NULL;
 }
 
+/* Has the port of 'b' a VLAN or a list of peers on its host? */
+static bool
+is_separated(const struct ovsdb_idl *idl, const struct pvrec_port_binding *b)
+{
+    const struct pvrec_port *port = NULL;
+
+    if (b->vlan || smap_get(&b->options, "allowed-peers")) {
+        return true;
+    }
+    PVREC_PORT_FOR_EACH (port, idl) {
+        if (port->n_allowed_peers && !strcmp(port->name, b->port)
+            && !strcmp(port->switch_, b->switch_)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A port without a companion is down on such a host, and takes no VM. */
+static char *
+compare_rules(const struct ovsdb_idl *idl,
+              const struct pvrec_port_binding *from,
+              const struct pvrec_port_binding *to, bool native_any)
+{
+    return from->n_ruled && !from->ruled[0] && to->n_ruled && to->ruled[0]
+           && !is_separated(idl, to)
+           && (native_any || has_natives(idl, from))
+           ? xasprintf("port %s would lose its native endpoints on host %s, "
+                       "whose bridge has OpenFlow rules, so that it needs a "
+                       "VLAN or a list of peers", to->port, to->host)
+           : NULL;
+}
+
 static void
 add_gids(const struct ovsdb_idl *idl, const struct pvrec_port_binding *b,
          struct sset *gids)
@@ -119,6 +152,7 @@ port_arrival_find_obstacle(const struct ovsdb_idl *idl,
 {
     char *obstacle = compare_roce(idl, from, to, native_any);
 
+    obstacle = obstacle ? obstacle : compare_rules(idl, from, to, native_any);
     return obstacle || smap_get(&from->options, "defined")
            ? obstacle : compare_gids(idl, from, to);
 }

@@ -234,6 +234,14 @@ parse_companion(const struct port_option *option OVS_UNUSED,
 }
 
 static char *
+parse_companion_ip(const struct port_option *option OVS_UNUSED,
+                   const char *value, struct port_options *o)
+{
+    o->companion_prefix = value_get_prefix(value);
+    return value_parse_ip(value, &o->companion_ip);
+}
+
+static char *
 parse_direct_group(const struct port_option *option OVS_UNUSED,
                    const char *value, struct port_options *o)
 {
@@ -357,6 +365,8 @@ static const struct port_option port_option_table[] = {
       .feature = HOST_FEATURE_RULES },
     { .name = "dhcp-routes", .parse = parse_dhcp_routes,
       .feature = HOST_FEATURE_ROUTES },
+    { .name = "companion-ip", .parse = parse_companion_ip,
+      .feature = HOST_FEATURE_COMPANION_IP },
 };
 
 static const struct port_option *
@@ -396,7 +406,7 @@ set_defaults(struct port_options *o)
 static char *
 check_dhcp(const char *port, const struct port_options *o)
 {
-    if (o->companion) {
+    if (port_options_get_own_tap(o)) {
         return xasprintf("%s: options:dhcp needs an RDMA-only vmxnet3, but "
                          "the guest's DHCP goes to options:companion; remove "
                          "one of the two", port);
@@ -645,6 +655,21 @@ port_name_check(const char *name)
                          "characters", name);
     }
     return NULL;
+}
+
+/* Is the companion another NIC of the guest than the device's vmxnet3? */
+bool
+port_options_has_other_nic(const struct port_options *o)
+{
+    return !IN6_IS_ADDR_UNSPECIFIED(&o->companion_ip);
+}
+
+/* Returns the companion if it carries the port's own MAC and addresses, or
+ * NULL. */
+const char *
+port_options_get_own_tap(const struct port_options *o)
+{
+    return port_options_has_other_nic(o) ? NULL : o->companion;
 }
 
 /* Returns a static name for the id mode that 'o' results in. */

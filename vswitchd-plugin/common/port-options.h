@@ -50,6 +50,8 @@ enum port_ids {
 struct port_options {
     /* Identity. */
     char *companion;            /* Ethernet Interface to follow, or NULL. */
+    struct in6_addr companion_ip;       /* Zeros: that is the vmxnet3's. */
+    int companion_prefix;       /* As value_get_prefix() has it. */
     bool has_mac;               /* Is 'mac' given? */
     struct eth_addr mac;
     bool has_router_mac;        /* Is 'router_mac' given? */
@@ -112,6 +114,8 @@ const char *port_option_feature(const char *key);
 const char *port_option_nearest(const char *key);
 
 char *port_name_check(const char *name);
+bool port_options_has_other_nic(const struct port_options *);
+const char *port_options_get_own_tap(const struct port_options *);
 const char *port_ids_name(const struct port_options *);
 bool port_ids_are_translated(const struct port_options *);
 

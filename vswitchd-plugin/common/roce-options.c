@@ -129,6 +129,10 @@ roce_options_check_definition(const char *uplink,
 const char *
 roce_options_check_port(const struct port_options *options)
 {
+    if (port_options_has_other_nic(options)) {
+        return "the rules of its companion would not apply to its tap; "
+               "remove options:companion and options:companion-ip";
+    }
     if (options->companion) {
         return "its tap and its companion would have one MAC; remove "
                "options:companion, start the VM without --tap, and give it "

@@ -4,8 +4,9 @@
 
 usage: ovn.py TEST
 
-Runs in a sandbox with the hosts h1 and h2.  The test 'unseen' needs the ports
-p1 and p2; the others need a bare sandbox, and OVN in $OVN_ROOT.
+Runs in a sandbox with the hosts h1 and h2.  The tests 'unseen', 'ignored' and
+'plain' run in that order, with the ports p1 and p2.  The others need a bare
+sandbox, and OVN in $OVN_ROOT.
 """
 import json
 import os
@@ -18,7 +19,7 @@ from pathlib import Path
 sys.dont_write_bytecode = True
 import network_rules as net  # noqa: E402
 from commands import (  # noqa: E402
-    appctl, attempt, ctl, on, run_tests, vsctl, wait_for)
+    appctl, attempt, ctl, on, run_tests, try_ctl, vsctl, wait_for)
 from ctl import howto_blocks  # noqa: E402
 from far import restart  # noqa: E402
 from network_rules import (  # noqa: E402
@@ -50,7 +51,7 @@ def use_stock_switch():
 
 def test_howto():
     (logical, taps, ports, check, deny, admit, vlans, allow,
-     define) = howto_blocks('ovn.rst')
+     define, *_) = howto_blocks('ovn.rst')  # tests/attach types the rest.
     red1, red2, blue1, blue2 = (
         Guest(tenant + host[1], host, 0) for tenant in ('red', 'blue')
         for host in HOSTS)
@@ -126,20 +127,25 @@ def test_more():
         assert connections[0].passes() and connections[2].passes()
 
 
+def expect_port(state, warning=None, name='h1p1'):
+    def holds():
+        port, = json.loads(appctl('pvrdma/show', name, '--format=json'))
+        return port['state'] == state and (
+            warning in port.get('warning', '') if warning
+            else 'warning' not in port)
+
+    wait_for(f'{state}, with the warning {warning}', holds)
+
+
 def test_unseen():
-    def expect(state, warning=None):
-        def holds():
-            port, = json.loads(appctl('pvrdma/show', 'h1p1', '--format=json'))
-            return port['state'] == state and (
-                warning in port.get('warning', '') if warning
-                else 'warning' not in port)
-
-        wait_for(f'{state}, with the warning {warning}', holds)
-
-    vsctl('set-fail-mode dvs0 secure')
-    expect('up', 'do not apply between ports without a companion')
-    vsctl('set Interface h1p1 external_ids:iface-id=red')
-    expect('down')
+    for close, reopen in (
+            ('set-controller dvs0 ptcp:0:127.0.0.1', 'del-controller dvs0'),
+            ('set-fail-mode dvs0 secure', None)):
+        expect_port('up')
+        vsctl(close)
+        expect_port('down')
+        if reopen:
+            vsctl(reopen)
     done = attempt('pvrdma-ctl', 'doctor', 'h1p1', host='h1')
     assert done.returncode and 'set Port h1p1 tag=' in done.stdout, done
 
@@ -150,13 +156,52 @@ def test_unseen():
             (f'set Interface h1p1 {PEERS}=10.9.0.0/24',
              f'set Interface h1p1 {PEERS}=everybody', 'has addresses')):
         vsctl(remedy)
-        expect('up', warning)
+        expect_port('up', warning)
         vsctl(undo)
-        expect('down')
+        expect_port('down')
+
+    # An agent's restart is no upgrade.
+    restart('h1', 'ovs-pvrdmad')
+    assert 'cannot see' in appctl('pvrdma/trace', 'h1p1', 'h1p2')
     ctl('set Port h1p1 allowed_peers=h2p1')
-    expect('up')
-    vsctl('set Interface h1p2 external_ids:iface-id=red')
-    expect('up', 'has the iface-id of h1p2')
+    expect_port('up')
+    vsctl('set Interface h1p1 external_ids:iface-id=red '
+          '-- set Interface h1p2 external_ids:iface-id=red')
+    expect_port('up', 'has the iface-id of h1p2')
+
+
+def test_ignored():
+    """The companion of a port is refused, or withheld by its host."""
+    vsctl(Guest('own', 'h1', 7).plug()
+          + ' -- set Interface h1p2 options:companion=h1p2')
+    ctl('--wait=hosts --may-exist switch-add dvs0 -- switch-add-host dvs0 h1 '
+        '-- port-add dvs0 own host=h1 companion=e-own -- port-add dvs0 other '
+        'host=h1 vlan=5 companion=e-own companion-ip=10.9.0.7')
+    for name in 'h1p2', 'own', 'other':
+        assert 'source port down' in appctl('pvrdma/trace', name, 'h1p1')
+    vsctl('set Open_vSwitch . external_ids:pvrdma-allow-options=companion')
+    for name in 'own', 'other':
+        expect_port('up', name=name)
+
+
+def test_plain():
+    """Only h1 has rules, and those cannot see a port of h2."""
+    seen, unseen = Guest('seen', 'h1', 8), Guest('h2p2', 'h2', 9)
+    vsctl(f'set Interface h2p2 options:ip={unseen.ip}', host='h2')
+    net.add(seen)
+    net.add_flows('h1', 'dvs0', 'actions=normal')
+    for one, other in (seen, unseen), (unseen, seen):
+        one.expect(other, 'on h1 cannot see h2p2')
+    assert not Connection(unseen, seen).passes()
+
+    ctl('--wait=hosts set Port h2p2 allowed_peers=seen')
+    seen.expect(unseen, 'RoCEv2 passes')
+    connection = Connection(unseen, seen)
+    assert connection.passes()
+    wait_for('the forecast', lambda: 'this ends the traffic' in try_ctl(
+        '--dry-run clear Port h2p2 allowed_peers').stderr)
+    ctl('--end-traffic clear Port h2p2 allowed_peers')
+    connection.ends()
 
 
 if __name__ == '__main__':

@@ -391,7 +391,7 @@ def test_complaints():
     verdict("memcpy", target="h1p1")
 
     vsctl("set Port h1p1 {0}=x qos=@q -- --id=@q create QoS type=linux-htb "
-          "-- set Bridge dvs0 {0}=x fail_mode=secure -- set Interface h1p1 "
+          "-- set Bridge dvs0 {0}=x -- set Interface h1p1 "
           "external_ids:pvrdma-pth=tcp ingress_policing_kpkts_rate=1000 "
           "-- set Interface dvs0 {0}=x "
           "-- set Open_vSwitch . other_config:pvrdma-remote=x".format(PEERS))
@@ -399,7 +399,6 @@ def test_complaints():
     for words in ("peers of Port h1p1 is ignored", "Bridge dvs0 is ignored",
                   "the nearest is other_config:pvrdma-path of the Interface",
                   "qos of Port h1p1 is not applied",
-                  "rules of bridge dvs0 do not apply",
                   "ingress_policing_kpkts_rate of Interface h1p1 is not",
                   "pvrdma_path of Switch dvs0 is ignored"):
         told(words)

@@ -142,6 +142,9 @@ def test_rules():
     with running():
         assert 'OpenFlow' not in doctor()
         vsctl('set-fail-mode dvs0 secure')
+        wait_for('the closing', lambda: 'cannot see a port' in doctor())
+        vsctl(f'set Interface h1p1 other_config:pvrdma-allowed-peers={ARRAY}')
+        wait_for('the tap', lambda: state().get('tap'))
         wait_for('the hint', lambda: 'for path roce its OpenFlow' in doctor())
         assert 'do not see' not in doctor() + ask(f'trace h1p1 {ARRAY}')
         assert 'drop the address resolution' in doctor()

@@ -31,6 +31,7 @@ main(void)
         { "port-msg", NULL, NULL, NULL, NULL, port_msg_tests },
         { "port-options", NULL, NULL, NULL, NULL, port_options_tests },
         { "rules", NULL, NULL, NULL, NULL, rules_tests },
+        { "separation", NULL, NULL, NULL, NULL, separation_tests },
         { "walk", NULL, NULL, NULL, NULL, walk_tests },
         { "stall-guard", NULL, NULL, NULL, NULL, stall_guard_tests },
         { "ticket", NULL, NULL, NULL, NULL, ticket_tests },

@@ -27,6 +27,7 @@ extern CU_TestInfo path_tests[];
 extern CU_TestInfo port_msg_tests[];
 extern CU_TestInfo port_options_tests[];
 extern CU_TestInfo rules_tests[];
+extern CU_TestInfo separation_tests[];
 extern CU_TestInfo walk_tests[];
 extern CU_TestInfo stall_guard_tests[];
 extern CU_TestInfo text_tests[];

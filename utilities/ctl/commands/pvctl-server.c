@@ -29,14 +29,15 @@
 static const struct permission {
     const char *table;
     const char *authorization;
-    const char *update[15];     /* Ends with NULL. */
+    const char *update[19];     /* Ends with NULL. */
 } permissions[] = {
     { "Switch", "created_by", { NULL } },
     { "Port", "created_by", { NULL } },
     { "Port_Binding", "host",
       { "vlan", "mac", "up", "reason", "generation", "claim", "hw_version",
         "ids", "options", "live_arrays", "lost_arrays", "slow_arrays",
-        "starved", "crashed_at" } },
+        "starved", "crashed_at", "ruled", "kept_peers", "companion_ip",
+        "companion_mac" } },
     { "Port_Gid", "host", { "type", "claim" } },
     { "Host", "name",
       { "hostname", "encap_ip", "encap_port", "instance", "version",

@@ -42,6 +42,8 @@ struct port {
     struct identity id;
     struct sset own_peers;      /* The host's list, if that is no copy. */
     char *pod_namespace;
+    bool lacks_companion;       /* Has it only options:companion-ip? */
+    bool is_closed;             /* Is it down for lack of a companion? */
     bool is_retraced;           /* Will the network's rules see new frames? */
 };
 
@@ -132,6 +134,16 @@ add_uplinks(struct host *host, const char *bridge,
     }
 }
 
+/* Only a host can trace; find_risk() has the doubt. */
+static enum path_verdict
+assume_pass(const struct path_port *src OVS_UNUSED,
+            const uint8_t *src_gid OVS_UNUSED,
+            const struct path_port *dst OVS_UNUSED,
+            const uint8_t *dst_gid OVS_UNUSED, const char **whyp OVS_UNUSED)
+{
+    return PATH_VERDICT_PASS;
+}
+
 static void
 add_host(struct state *state, const struct change *c, enum step step,
          const char *name, const struct host_state *old)
@@ -144,6 +156,7 @@ add_host(struct state *state, const struct change *c, enum step step,
     struct host *host = xzalloc(sizeof *host);
 
     host->path.name = name;
+    host->path.judge = assume_pass;
     add_uplinks(host, c->old->name, old, new);
     host->has_roce = new->is_member && new->has_roce;
     host->roce_mtu = host->has_roce ? new->roce_mtu : 0;
@@ -196,6 +209,8 @@ describe_reported(struct port *port, const struct port_state *old)
         .pod_namespace = port->pod_namespace,
         .network_policy = smap_get(report, "network-policy"),
         .is_protected = smap_get_bool(report, "protected", false),
+        .has_companion = smap_get(report, "companion"),
+        .is_ruled = old->is_ruled, .kept_peers = &old->kept_peers,
         .gateway_for = old->gateway_for,
     };
 }
@@ -218,16 +233,21 @@ define_identity(struct port *port, const struct port_state *old,
                          : smap_get(&old->bound_options, "companion") != NULL;
     const struct eth_addr *mac = is_other || smap_get(&old->options, "mac")
                                  ? &eth_addr_zero : &old->bound_mac;
+    bool has_own_tap = has_companion && !port_options_has_other_nic(o);
 
     identity_init(&port->id, port->path.bridge, old->name, o,
-                  has_companion ? mac : NULL);
+                  has_own_tap ? mac : NULL);
     port->path.n_gids = port->id.n_gids;
     port->path.roce_v1 = o->rocev1;
-    port->path.vm_companion = has_companion && old->has_vm;
+    port->path.has_companion = has_companion;
+    port->path.vm_companion = has_own_tap && old->has_vm;
+    port->lacks_companion = !has_companion && port_options_has_other_nic(o);
     port->is_retraced = has_companion
                         && (is_other || differs(old, new, "mac")
+                            || differs(old, new, "companion-ip")
                             || differs(old, new, "router-mac")
-                            || (o->has_router_mac && differs(old, new, "ip")));
+                            || (o->has_router_mac
+                                && differs(old, new, "ip")));
 }
 
 /* A host may withhold hca=trusted, so that counts only where it has worked. */
@@ -306,6 +326,11 @@ describe_rules(struct port *port, const struct port_state *old,
     p->up = (rules->vlan < 0 || rules->vlan == p->vlan)
             && allows_gids(rules, &port->id);
     p->cluster_peers = rules->peers;
+    if (port->lacks_companion || (path_is_unseparated(p) && !p->has_companion
+                                  && sset_is_empty(p->kept_peers))) {
+        p->up = false;
+        port->is_closed = true;
+    }
     p->group = rules->group;
     p->pin = parse_pin(sw->path) ? parse_pin(sw->path) : p->pin;
 }
@@ -554,6 +579,10 @@ find_obstacle(const struct forecast *f, enum step own, enum step far,
     if (is_multicast && k->peer && strcmp(k->host, k->peer->holder) != 0
         && !(keeps_mac(f, own, k->port) && keeps_mac(f, far, k->peer))) {
         return "other MAC in a multicast group";
+    }
+    if (find_port(f, own, k->port)->is_closed
+        || (k->peer && find_port(f, far, k->peer)->is_closed)) {
+        return "no companion, VLAN or list on a bridge with rules";
     }
     decide(f, own, far, k, &d);
     return !k->peer ? find_native_obstacle(f, own, k, &d)

@@ -154,6 +154,7 @@ add_state(struct snapshot *snapshot, const struct ovsdb_idl_row *row,
     sset_init(&state->allowed_gids);
     smap_init(&state->options);
     sset_init(&state->bound_gids);
+    sset_init(&state->kept_peers);
     smap_init(&state->bound_options);
     smap_init(&state->host_peers);
     shash_add(state->is_group ? &sw->groups : &sw->ports, name, state);
@@ -223,6 +224,8 @@ read_holder(struct port_state *state, const struct pvrec_port_binding *b,
     state->gateway_uplink = nullable_xstrdup(smap_get(&b->options,
                                                       GATEWAY_KEY_UPLINK));
     state->bound_vlan = (int) b->vlan;
+    state->is_ruled = b->n_ruled && b->ruled[0];
+    sset_add_array(&state->kept_peers, b->kept_peers, b->n_kept_peers);
     eth_addr_from_string(b->mac, &state->bound_mac);
     state->bound_hw_version = (unsigned int) b->hw_version;
     smap_destroy(&state->bound_options);
@@ -524,6 +527,7 @@ snapshot_uninit(struct snapshot *snapshot)
         free(state->gateway_for);
         free(state->gateway_uplink);
         sset_destroy(&state->bound_gids);
+        sset_destroy(&state->kept_peers);
         smap_destroy(&state->bound_options);
         smap_destroy(&state->host_peers);
     }

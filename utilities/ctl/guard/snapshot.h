@@ -62,6 +62,8 @@ struct port_state {
     struct eth_addr bound_mac;  /* Its MAC there. */
     unsigned int bound_hw_version;      /* Its hardware version there. */
     struct smap bound_options;  /* Those of its binding there. */
+    bool is_ruled;              /* As in struct path_port, there. */
+    struct sset kept_peers;     /* The same. */
     bool has_vm;                /* Is a VM known to run there? */
     bool has_trusted_vm;        /* With a device of the VMs' user? */
     bool is_moving;             /* Is its VM between two hosts? */

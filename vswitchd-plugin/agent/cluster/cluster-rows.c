@@ -483,6 +483,32 @@ set_health(const struct rows *rows, const struct pvrec_port_binding *row,
     }
 }
 
+static void
+set_separation(const struct rows *rows, const struct pvrec_port_binding *row,
+               const struct port *port)
+{
+    const struct reprieve *reprieve = &port->separation.reprieve;
+    char mac[ETH_ADDR_STRLEN + 1] = "";
+    char ip[INET6_ADDRSTRLEN] = "";
+
+    if (!ovsdb_idl_server_has_column(rows->idl,
+                                     &pvrec_port_binding_col_ruled)) {
+        return;
+    }
+    if (port_options_has_other_nic(&port->options)) {
+        value_format_ip(&port->options.companion_ip, ip);
+    }
+    if (ip[0] && port->has_companion_mac) {
+        snprintf(mac, sizeof mac, ETH_ADDR_FMT,
+                 ETH_ADDR_ARGS(port->companion_mac));
+    }
+    pvrec_port_binding_set_companion_ip(row, ip);
+    pvrec_port_binding_set_companion_mac(row, mac);
+    pvrec_port_binding_set_ruled(row, &port->path.is_ruled,
+                                 !reprieve->is_surveying);
+    set_arrays(row, &reprieve->peers, pvrec_port_binding_set_kept_peers);
+}
+
 /* Makes the columns of 'row' that may change what 'port' is.  The generation
  * is for people, who see by it that the port was another one. */
 static void
@@ -510,6 +536,7 @@ set_binding(const struct rows *rows, const struct pvrec_port_binding *row,
     pvrec_port_binding_set_ids(row, port_ids_name(&port->options));
     pvrec_port_binding_set_options(row, &options);
     set_health(rows, row, port);
+    set_separation(rows, row, port);
     smap_destroy(&options);
 }
 

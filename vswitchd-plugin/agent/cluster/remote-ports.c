@@ -133,6 +133,7 @@ remote_port_destroy(void *port_)
     free(port->gateway_for);
     smap_destroy(&port->gateway_keys);
     sset_destroy(&port->allowed_peers);
+    sset_destroy(&port->kept_peers);
     free(port->gids);
     free(port);
 }
@@ -403,6 +404,18 @@ read_gateway_keys(const struct smap *options, struct smap *keys)
     }
 }
 
+static struct path_nic
+read_nic(const struct pvrec_port_binding *binding)
+{
+    struct path_nic nic = { .ip = in6addr_any };
+
+    if (binding->companion_ip[0]) {
+        free(value_parse_ip(binding->companion_ip, &nic.ip));
+        eth_addr_from_string(binding->companion_mac, &nic.mac);
+    }
+    return nic;
+}
+
 /* Adds the port that a remote host holds by 'binding'. */
 static void
 add_port(const struct pvrec_port_binding *binding,
@@ -425,6 +438,10 @@ add_port(const struct pvrec_port_binding *binding,
                                              binding->port));
     sset_from_delimited_string(&port->allowed_peers, peers ? peers : "",
                                ",");
+    sset_init(&port->kept_peers);
+    sset_add_array(&port->kept_peers, binding->kept_peers,
+                   binding->n_kept_peers);
+    port->may_be_open = !binding->n_ruled && !smap_get(options, "idle");
     port->pod_namespace = pod ? xmemdup0(pod, strcspn(pod, "/")) : NULL;
     port->network_policy = nullable_xstrdup(smap_get(options,
                                                      "network-policy"));
@@ -456,6 +473,9 @@ add_port(const struct pvrec_port_binding *binding,
         .network_policy = port->network_policy,
         .gateway_for = port->gateway_for,
         .has_companion = smap_get(options, "companion"),
+        .nic = read_nic(binding),
+        .is_ruled = binding->n_ruled && binding->ruled[0],
+        .kept_peers = &port->kept_peers,
         .hca_off = smap_get(options, GATEWAY_KEY_OFF),
         .defined = smap_get(options, "defined"),
         .is_protected = smap_get_bool(options, "protected", false),

@@ -49,6 +49,8 @@ struct remote_port {
     struct in6_addr tunnel;     /* Where OVN's tunnels end there, or zeros. */
     unsigned int roce_mtu;      /* 0: its VM cannot take path roce. */
     struct sset allowed_peers;
+    struct sset kept_peers;     /* As in agent/port/reprieve.h. */
+    bool may_be_open;           /* Its host does not say what it closes. */
     uint8_t (*gids)[16];
     struct path_port path;      /* Borrows from the rest. */
 };

@@ -229,6 +229,12 @@ follow_companion(const struct ovsrec_bridge *br, const char *name,
 {
     const struct ovs_name *n = ovs_names_lookup(name);
 
+    if (!n && smap_get(&config->options, "companion-ip")) {
+        config->no_tap = xasprintf(
+            "its companion %s is not on bridge %s: start the VM, or give that "
+            "name to the tap of its NIC", name, br->name);
+        return;
+    }
     if (!n || !n->rows.iface || n->rows.bridge != br) {
         set_problem(config, xasprintf(
             "its companion %s is not on bridge %s: add it, or remove "
@@ -292,6 +298,11 @@ port_config_create(const struct ovsrec_open_vswitch *ovs,
     const char *companion = ovs_names_lookup(iface->name)->companion;
     if (companion) {
         follow_companion(br, companion, config);
+    } else if (smap_get(&config->options, "companion-ip")) {
+        set_problem(config, xstrdup(
+            "it has options:companion-ip, but no companion is in force: give "
+            "it options:companion, and for a defined port add \"companion\" "
+            "to this host's external_ids:" DEFINITION_ALLOW_KEY));
     }
     config->has_rules = audit_has_rules(br);
     config->has_iface_id = smap_get_def(&iface->external_ids, "iface-id",
@@ -435,6 +446,7 @@ port_configs_clear(struct shash *configs)
         free(config->bridge);
         free(config->mark);
         free(config->problem);
+        free(config->no_tap);
         free(config->options_error);
         smap_destroy(&config->options);
         policy_uninit(&config->policy);

@@ -44,6 +44,8 @@ struct port_config {
     bool has_iface_id;          /* It stands for a logical port itself. */
     struct in6_addr tunnel;     /* Where OVN's tunnels end here, or zeros. */
     char *problem;              /* Why it cannot be up, or NULL. */
+    char *no_tap;               /* The same, if that is so only while its VM is
+                                 * not here. */
     bool has_companion_mac;
     bool awaits_companion_mac;  /* ovs-vswitchd has not written it yet. */
     struct eth_addr companion_mac;

@@ -290,11 +290,15 @@ is_of_pod(const struct path_port *port)
     return port && port->pod_namespace && port->pod_namespace[0];
 }
 
+/* Returns the identity of 'port', or with NULL that of the native endpoint
+ * 'gid'. */
 static struct peer_identity
-identify(const struct path_port *port)
+identify(const struct path_port *port, const uint8_t gid[16])
 {
-    return (struct peer_identity) { port->name, port->group, port->gids,
-                                    port->n_gids, port->pod_namespace };
+    return port ? (struct peer_identity) { port->name, port->group, port->gids,
+                                           port->n_gids, port->pod_namespace }
+           : (struct peer_identity) { .gids = (const uint8_t (*)[16]) gid,
+                                      .n_gids = 1 };
 }
 
 static bool
@@ -311,10 +315,7 @@ refuse_peer(struct path_query *q, struct path_decision *d,
 {
     static const char guest_reason[] = "policy does not allow this peer";
     const char *whom = other ? other->name : q->gid_string;
-    const struct peer_identity peer
-        = (other ? identify(other)
-           : (struct peer_identity) { .gids = (const uint8_t (*)[16]) q->gid,
-                                      .n_gids = 1 });
+    const struct peer_identity peer = identify(other, q->gid);
 
     if (!peer_list_admits(by->cluster_peers, &peer)) {
         struct ds item = DS_EMPTY_INITIALIZER;
@@ -369,7 +370,8 @@ refuse_families(struct path_query *q, struct path_decision *d)
         return false;
     }
 
-    const struct peer_identity pod = identify(by), peer = identify(other);
+    const struct peer_identity pod = identify(by, NULL);
+    const struct peer_identity peer = identify(other, NULL);
     for (size_t i = 0; i < ARRAY_SIZE(families); i++) {
         if (peer_list_admits_by(by->allowed_peers, &peer, families[i])
             && peer_list_admits_by(other->allowed_peers, &pod, families[i])) {
@@ -438,6 +440,68 @@ rule_peer_allowed(struct path_query *q, struct path_decision *d)
     return false;
 }
 
+/* Is 'port' on a bridge with rules, with neither a VLAN nor a list of peers?
+ * It then reaches only what those rules can be asked about. */
+bool
+path_is_unseparated(const struct path_port *port)
+{
+    return port->is_ruled && !port->vlan && !restricts_peers(port);
+}
+
+/* Does 'port' reach 'peer', or with NULL a native endpoint, only if that is
+ * one of its 'kept_peers'?  The list of a peer that cannot be traced has the
+ * operator's consent in place of a trace. */
+bool
+path_needs_reprieve(const struct path_port *port, const struct path_port *peer)
+{
+    return path_is_unseparated(port)
+           && (!peer || !port->has_companion
+               || (!peer->has_companion && !restricts_peers(peer)));
+}
+
+/* Is 'port' closed to 'peer', or with NULL to the native endpoint 'gid'? */
+static bool
+is_closed_to(const struct path_port *port, const struct path_port *peer,
+             const uint8_t gid[16])
+{
+    const struct peer_identity identity = identify(peer, gid);
+
+    return path_needs_reprieve(port, peer)
+           && !(port->kept_peers
+                && peer_list_admits(port->kept_peers, &identity));
+}
+
+/* Refuses if 'by' is closed to 'other', or with NULL to the native endpoint.
+ */
+static bool
+refuse_unseparated(struct path_query *q, struct path_decision *d,
+                   const struct path_port *by, const struct path_port *other)
+{
+    static const char guest_reason[]
+        = "the network's rules cannot be asked for this peer";
+
+    if (!is_closed_to(by, other, q->gid)) {
+        if (path_needs_reprieve(by, other)) {
+            d->is_reprieved = true;
+        }
+        return false;
+    }
+    d->dst = NULL;
+    if (!other) {
+        return refuse(q, d, PORT_ANSWER_REFUSED, guest_reason,
+                      "the OpenFlow rules of bridge %s cannot be asked for a "
+                      "native endpoint: give %s a list of peers that has it, "
+                      "or put both in a VLAN (%stag=VLAN)", by->bridge,
+                      by->name, set_command(by, false).text);
+    }
+
+    const char *unseen = by->has_companion ? other->name : by->name;
+    return refuse(q, d, PORT_ANSWER_REFUSED, guest_reason,
+                  "the OpenFlow rules of bridge %s on %s cannot see %s, which "
+                  "has no companion: give it one or a list of peers, or put "
+                  "both ports in a VLAN", by->bridge, host_name(by), unseen);
+}
+
 /* Without a verdict the other rules go on, and path.c holds their path back.
  */
 static bool
@@ -446,12 +510,19 @@ rule_network(struct path_query *q, struct path_decision *d)
     const struct path_port *src = q->src, *dst = q->dst;
     const char *why = "";
 
-    if (!dst || dst == src || q->is_unjudged
-        || (!src->has_companion && !dst->has_companion)) {
-        found(q, "they apply between two ports, of which one has a companion");
+    if (joins_gateway(q)) {
         return false;
     }
-    if (joins_gateway(q)) {
+    if (dst != src && (refuse_unseparated(q, d, src, dst)
+                       || (dst && refuse_unseparated(q, d, dst, src)))) {
+        return true;
+    }
+    d->is_untraced = dst != src
+                     && (!dst || (!src->has_companion && !dst->has_companion));
+    if (d->is_untraced || dst == src || q->is_unjudged) {
+        found(q, "they apply between two ports, of which one has a "
+              "companion%s", d->is_reprieved
+              ? "; this peer is only kept from before the upgrade" : "");
         return false;
     }
 
@@ -754,7 +825,8 @@ path_may_use_gateway(const struct path_port *port,
     return native->vlan == port->vlan && !strcmp(native->bridge, port->bridge)
            && is_for_gateway(port, native) && !why_no_gateway(port)
            && peer_list_admits(port->cluster_peers, &peer)
-           && peer_list_admits(port->allowed_peers, &peer);
+           && peer_list_admits(port->allowed_peers, &peer)
+           && !is_closed_to(port, NULL, native->gid);
 }
 
 /* Returns the cause and the remedy for the stale VM of 'port', malloc()ed. */

@@ -12,6 +12,7 @@
 
 #include "agent/path/path-rules.h"
 #include "base/text.h"
+#include "sset.h"
 #include "util.h"
 
 /* Returns the GID 'gid' of 'port' as the device of 'uplink' has it, on the
@@ -200,6 +201,9 @@ path_check_native(const struct path_port *port, struct path_decision *d)
     struct path_view empty;
 
     source.native_any = true;
+    source.is_ruled = path_is_unseparated(port)
+                      && (!port->kept_peers
+                          || sset_is_empty(port->kept_peers));
     source.allowed_peers = source.cluster_peers = NULL;
     source.hold = NULL;
     path_view_init(&empty);

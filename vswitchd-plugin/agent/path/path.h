@@ -23,12 +23,14 @@
  *
  * Thread-safety: none needed, one thread. */
 
+#include <netinet/in.h>
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
 #include "agent/uplink/hca-state.h"
 #include "openvswitch/hmap.h"
+#include "openvswitch/types.h"
 #include "wire/port-msg.h"
 
 struct path_port;
@@ -82,6 +84,12 @@ struct path_host {
     path_judge *judge;          /* Of this host alone. */
 };
 
+/* A NIC of a guest that stands for its port in the network's rules. */
+struct path_nic {
+    struct in6_addr ip;         /* Zeros: the port stands for itself. */
+    struct eth_addr mac;        /* Zeros while the NIC is not there. */
+};
+
 /* What the rules may know about a port. */
 struct path_port {
     const char *name;
@@ -122,6 +130,10 @@ struct path_port {
     bool defined;               /* Created from a central definition? */
     bool is_protected;          /* Does not reach other protected ports. */
     bool has_companion;         /* The network's rules can see it. */
+    struct path_nic nic;        /* With options:companion-ip. */
+    bool is_ruled;              /* Its bridge has rules, and enforces them. */
+    const struct sset *kept_peers;      /* See agent/port/reprieve.h; may be
+                                         * NULL. */
     bool ignores_rules;         /* Its bridge has pvrdma-rules=warn. */
     bool hca_off;               /* Has options:hca=off. */
     bool for_vm;                /* Has or had a VM, or follows one. */
@@ -175,6 +187,8 @@ struct path_decision {
     bool by_gateway;            /* With REFUSED: a VM's rdma_cm requests are
                                  * redirected to its NVMe gateway. */
     enum path_verdict verdict;  /* The network's, as far as it is obeyed. */
+    bool is_untraced;           /* The network's rules cannot be asked. */
+    bool is_reprieved;          /* It needs the 'kept_peers' of a port. */
     bool is_asking;             /* A first one is due, obeyed or not. */
     bool pinned;                /* Policy demands it. */
     const char *rule;           /* Name of the rule that decided. */
@@ -240,6 +254,9 @@ void path_decide_unjudged(const struct path_view *,
 void path_decide_ports(const struct path_port *src,
                        const struct path_port *dst, enum port_qp_type,
                        struct path_decision *);
+bool path_is_unseparated(const struct path_port *);
+bool path_needs_reprieve(const struct path_port *,
+                         const struct path_port *peer);
 char *path_explain_stale(const struct path_port *);
 bool path_check_native(const struct path_port *, struct path_decision *);
 bool path_admits_natives(const struct path_view *, const struct path_port *);

@@ -21,6 +21,7 @@
 VLOG_DEFINE_THIS_MODULE(pvrdma_port_memory);
 
 #define SUFFIX ".json"
+#define MARK ".agent"
 
 #define COMPANION "companion"
 #define COMPANION_MAC "companion_mac"
@@ -28,7 +29,9 @@ VLOG_DEFINE_THIS_MODULE(pvrdma_port_memory);
 #define HOST_NQNS "host_nqns"
 #define ID "id"
 #define IMAGE "image"
+#define KEPT_PEERS "kept_peers"
 #define REFUSED "refused"
+#define SURVEYING "surveying"
 #define TURN "turn"
 #define VERSION_KEY "version"
 #define VM "vm"
@@ -88,6 +91,10 @@ port_memory_load(const char *port, struct port_memory *memory)
         memory->image = get_number(json, IMAGE);
         memory->id = get_number(json, ID);
         memory->former_id = get_number(json, FORMER_ID);
+        memory->is_surveying = shash_find(json_object(json), SURVEYING);
+        if (get_string(json, KEPT_PEERS)[0]) {
+            memory->kept_peers = xstrdup(get_string(json, KEPT_PEERS));
+        }
         if (get_string(json, HOST_NQNS)[0]) {
             memory->host_nqns = xstrdup(get_string(json, HOST_NQNS));
         }
@@ -136,7 +143,8 @@ port_memory_save(const char *port, const struct port_memory *memory)
     int error = 0;
 
     if (memory->refused || memory->for_vm || memory->companion
-        || memory->turn || memory->image || memory->id || memory->host_nqns) {
+        || memory->turn || memory->image || memory->id || memory->host_nqns
+        || memory->is_surveying || memory->kept_peers) {
         struct json *json = json_object_create();
         json_object_put(json, VERSION_KEY,
                         json_integer_create(PORT_MEMORY_VERSION));
@@ -151,6 +159,12 @@ port_memory_save(const char *port, const struct port_memory *memory)
         }
         if (memory->host_nqns) {
             json_object_put_string(json, HOST_NQNS, memory->host_nqns);
+        }
+        if (memory->is_surveying) {
+            json_object_put(json, SURVEYING, json_boolean_create(true));
+        }
+        if (memory->kept_peers) {
+            json_object_put_string(json, KEPT_PEERS, memory->kept_peers);
         }
         if (memory->refused) {
             json_object_put(json, REFUSED, json_boolean_create(true));
@@ -180,6 +194,33 @@ port_memory_save(const char *port, const struct port_memory *memory)
     return error;
 }
 
+/* Was the last agent in this directory later than release 0.9.0? */
+bool
+port_memory_is_marked(void)
+{
+    char *path = path_of(MARK);
+    bool is_marked = !access(path, F_OK);
+
+    free(path);
+    return is_marked;
+}
+
+void
+port_memory_mark(void)
+{
+    char *path = path_of(MARK);
+    char *text = xasprintf("{\"" VERSION_KEY "\":%d}", PORT_MEMORY_VERSION);
+    int error = write_file(path, text);
+
+    if (error) {
+        VLOG_WARN("%s: %s (the next agent will take its start for an upgrade: "
+                  "make room, or mend the directory)", path,
+                  ovs_strerror(error));
+    }
+    free(text);
+    free(path);
+}
+
 /* Forgets ports that are not among 'ports': those that went while no agent was
  * running. */
 void
@@ -193,7 +234,7 @@ port_memory_reconcile(const struct sset *ports)
         if (de->d_name[0] == '.' && n > strlen(SUFFIX)
             && !strcmp(de->d_name + n - strlen(SUFFIX), SUFFIX)) {
             char *port = xmemdup0(de->d_name + 1, n - 1 - strlen(SUFFIX));
-            if (!sset_contains(ports, port)) {
+            if (!sset_contains(ports, port) && strcmp(port, MARK) != 0) {
                 port_memory_save(port, &(struct port_memory) { 0 });
             }
             free(port);

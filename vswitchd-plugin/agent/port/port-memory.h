@@ -14,11 +14,14 @@
  *
  *     {"version": 2, "companion": "tap1", "companion_mac": "02:...",
  *      "refused": true, "vm": true, "turn": 3, "image": 4711, "id": 17,
- *      "former_id": 5,
+ *      "former_id": 5, "surveying": true, "kept_peers": "vm2,::ffff:10.0.0.9",
  *      "host_nqns": "nqn.2027-01.example:a,nqn.2027-01.example:b"}
  *
  * Each member is optional.  Releases up to 0.9.0 wrote no "version", which
  * counts as 1, and they ignore that member.  A later version is not read.
+ *
+ * An agent also leaves the file of the name ".agent", which no port can have.
+ * Release 0.9.0 removes that at its start, like those of all unknown ports.
  *
  * Place: agent/port/port.c.  A file that is no such thing counts as none. */
 
@@ -36,6 +39,8 @@ struct port_memory {
     uint64_t turn, image;       /* As in agent/cluster/ownership.h. */
     uint64_t id, former_id;     /* The last two that a VM was told. */
     char *host_nqns;            /* Owned; as in struct port. */
+    bool is_surveying;          /* As in struct reprieve. */
+    char *kept_peers;           /* Owned; its peers with commas, or NULL. */
     char *companion;            /* Owned; NULL: it had no MAC from one. */
     struct eth_addr companion_mac;
 };
@@ -43,6 +48,8 @@ struct port_memory {
 void port_memory_init(const char *dir);
 void port_memory_load(const char *port, struct port_memory *);
 int port_memory_save(const char *port, const struct port_memory *);
+bool port_memory_is_marked(void);
+void port_memory_mark(void);
 void port_memory_reconcile(const struct sset *ports);
 
 #endif /* agent/port/port-memory.h */

@@ -93,6 +93,13 @@ port_create(const char *name, uint32_t first_qpn)
         port->vm_due = time_msec() + MOBILITY_ARRIVAL_MS;
     }
     staleness_init(port);
+    separation_init(&port->separation);
+    port->separation.reprieve.is_surveying = memory.is_surveying;
+    if (memory.kept_peers) {
+        sset_from_delimited_string(&port->separation.reprieve.peers,
+                                   memory.kept_peers, ",");
+        free(memory.kept_peers);
+    }
     port->companion = memory.companion;
     port->has_companion_mac = memory.companion;
     port->companion_mac = memory.companion_mac;
@@ -114,6 +121,9 @@ port_create(const char *name, uint32_t first_qpn)
 void
 port_remember(struct port *port)
 {
+    const struct reprieve *reprieve = &port->separation.reprieve;
+    char *kept = sset_join(&reprieve->peers, ",", "");
+
     port->forgetful = port_memory_save(port->name, &(struct port_memory) {
         .refused = port->refused,
         .for_vm = port->for_vm,
@@ -122,8 +132,11 @@ port_remember(struct port *port)
         .id = port->told_id,
         .former_id = port->former_id,
         .host_nqns = port->host_nqns,
+        .is_surveying = reprieve->is_surveying,
+        .kept_peers = kept[0] ? kept : NULL,
         .companion = port->has_companion_mac ? port->companion : NULL,
         .companion_mac = port->companion_mac });
+    free(kept);
 }
 
 static void
@@ -170,6 +183,7 @@ port_destroy(struct port *port, bool remove_socket)
     free(port->companion);
     free(port->config_error);
     free(port->problem);
+    free(port->no_tap);
     free(port->socket_error);
     free(port->conflict);
     free(port->loss);
@@ -433,6 +447,8 @@ port_configure(struct port *port, const struct port_config *config,
     port_follow_vlan(port);
     free(port->problem);
     port->problem = nullable_xstrdup(config->problem);
+    free(port->no_tap);
+    port->no_tap = nullable_xstrdup(config->no_tap);
     policy_uninit(&port->policy);
     policy_clone(&port->policy, &config->policy);
     port->policing = config->policing;
@@ -447,7 +463,9 @@ port_configure(struct port *port, const struct port_config *config,
             port_remember(port);
         }
         identity_init(&port->id, port->bridge, port->name, &port->options,
-                      port->has_companion_mac ? &port->companion_mac : NULL);
+                      port->has_companion_mac
+                      && port_options_get_own_tap(&port->options)
+                      ? &port->companion_mac : NULL);
         port->port_id = port->defined ? port->port_id : derive_id(port);
         if (port->calls.burst) {
             token_bucket_set(&port->calls, rate, burst);
@@ -529,7 +547,9 @@ port_update_state(struct port *port, const struct path_host *host)
                           : port->listen_fd < 0 && port->socket_error
                           ? port->socket_error
                           : port->conflict ? port->conflict
-                          : port->loss ? port->loss : port->mobility.reason);
+                          : port->loss ? port->loss
+                          : port->mobility.reason ? port->mobility.reason
+                          : port->no_tap);
     const struct logical_port *lp = logical_port_lookup(port->bridge,
                                                         port->name);
     const struct switch_pin *pin = switch_pin_lookup(port->bridge);
@@ -567,6 +587,10 @@ port_update_state(struct port *port, const struct path_host *host)
         .defined = port->defined,
         .is_protected = port->policy.is_protected,
         .has_companion = port->options.companion,
+        .nic = { port->options.companion_ip, port->companion_mac },
+        .is_ruled = separation_is_ruled(port)
+                    && !port->separation.reprieve.is_surveying,
+        .kept_peers = &port->separation.reprieve.peers,
         .ignores_rules = port->policy.ignores_rules,
         .hca_off = port->options.hca_off,
         .for_vm = port->for_vm || logical_port_follows_vm(lp),

@@ -104,7 +104,8 @@ struct port {
     struct policing policing, companion_policing;
     char *config_error;         /* Why the latest options are not in force. */
     char *problem;              /* The database's reason to be down. */
-    struct separation separation;       /* If it has no companion. */
+    char *no_tap;               /* As in struct port_config. */
+    struct separation separation;       /* On a bridge with rules. */
     struct in6_addr tunnel;     /* As in struct port_config. */
     char *socket_error;         /* Why there is no socket, or not its owner's;
                                  * tried again at 'mend_at'. */

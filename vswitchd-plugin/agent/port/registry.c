@@ -519,7 +519,11 @@ update_states(struct scope *scope, struct sset *changed)
     COVERAGE_ADD(registry_port_checked, n);
     own_host.uplinks = uplinks_get_paths(&own_host.n_uplinks);
     for (size_t i = 0; i < n; i++) {
-        separation_update(CONST_CAST(struct port *, sorted[i]));
+        struct port *port = CONST_CAST(struct port *, sorted[i]);
+
+        if (separation_update(port)) {
+            port_remember(port);
+        }
     }
     resolve_gids(sorted, n, changed);
     clear_view(scope);
@@ -686,20 +690,38 @@ registry_set_judge(path_judge *judge)
     own_host.judge = judge;
 }
 
+/* No agent has run here yet, or the last one was of release 0.9.0. */
+static void
+take_over(void)
+{
+    struct port *port;
+
+    HMAP_FOR_EACH (port, node, &ports) {
+        if (!fresh && separation_take_over(port)) {
+            port_remember(port);
+        }
+    }
+    port_memory_mark();
+}
+
 /* Makes the ports in 'scope' what 'configs', "struct port_config"s by name,
  * want.  The first scope must be everything. */
 void
 registry_update(const struct shash *configs, const struct scope *scope)
 {
     struct sset changed = SSET_INITIALIZER(&changed);
+    bool is_first = !reconciled;
 
-    if (!reconciled) {
+    if (is_first) {
         reconcile_directories(configs);
         started = time_msec();
     }
     /* Who loses a session tells its partners, by some path. */
     own_host.uplinks = uplinks_get_paths(&own_host.n_uplinks);
     configure_ports(configs, scope, &changed);
+    if (is_first && !port_memory_is_marked()) {
+        take_over();
+    }
     if (port_socket_reclaim()) {
         struct port *port;
 

@@ -6,8 +6,11 @@
 #include "agent/port/separation.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 #include "agent/cluster/logical-ports.h"
+#include "agent/cluster/remote-natives.h"
+#include "agent/cluster/remote-ports.h"
 #include "agent/port/port.h"
 #include "common/peer-list.h"
 #include "openvswitch/vlog.h"
@@ -16,10 +19,48 @@
 
 VLOG_DEFINE_THIS_MODULE(pvrdma_separation);
 
-/* Does the list 'peers' admit ports that it does not name?  A null list admits
- * everybody. */
+void
+separation_init(struct separation *s)
+{
+    reprieve_init(&s->reprieve);
+}
+
+void
+separation_uninit(struct separation *s)
+{
+    reprieve_uninit(&s->reprieve);
+    free(s->reason);
+    free(s->warning);
+}
+
+/* Does the bridge of 'port' have rules, and enforce them? */
+bool
+separation_is_ruled(const struct port *port)
+{
+    return port->separation.has_rules && !port->policy.ignores_rules;
+}
+
+/* Is 'gid' the address of a native endpoint, which no port can take? */
 static bool
-admits_by_address(const struct sset *peers)
+is_native(const struct port *port, const uint8_t gid[16])
+{
+    size_t n = 0;
+    const struct path_native *natives = remote_natives_get(&n);
+
+    for (size_t i = 0; i < n; i++) {
+        if (!memcmp(natives[i].gid, gid, sizeof natives[i].gid)
+            && natives[i].vlan == port->vlan
+            && !strcmp(natives[i].bridge, port->bridge)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Does the list 'peers' of 'port' admit ports that it does not name?  A null
+ * list admits everybody. */
+static bool
+admits_by_address(const struct port *port, const struct sset *peers)
 {
     uint8_t first[16];
     uint8_t last[16];
@@ -29,7 +70,9 @@ admits_by_address(const struct sset *peers)
         return true;
     }
     SSET_FOR_EACH (item, peers) {
-        if (peer_list_get_range(item, first, last)) {
+        if (peer_list_get_range(item, first, last)
+            && (memcmp(first, last, sizeof first) != 0
+                || !is_native(port, first))) {
             return true;
         }
     }
@@ -54,50 +97,80 @@ set_sentence(const struct port *port, char **memberp, char *sentence)
     *memberp = sentence;
 }
 
+/* Was 'port' up under release 0.9.0, if its bridge had rules? */
+static bool
+was_open(const struct port *port)
+{
+    return port->options.companion || !port->separation.has_iface_id;
+}
+
+/* An agent of release 0.9.0 has had 'port' until now.  Returns as
+ * separation_update(). */
+bool
+separation_take_over(struct port *port)
+{
+    return reprieve_set(&port->separation.reprieve,
+                        separation_is_ruled(port) && was_open(port), NULL);
+}
+
+/* A port that follows its VM has the reprieve of the host that holds it.  If
+ * that host does not tell, a survey begins when the VM arrives. */
+static bool
+follow_holder(struct port *port, const struct remote_port *holder)
+{
+    bool may_keep = separation_is_ruled(port) && was_open(port);
+
+    return reprieve_set(&port->separation.reprieve,
+                        may_keep && holder->may_be_open,
+                        may_keep ? &holder->kept_peers : NULL);
+}
+
 /* Judges 'port' by the VLAN and the lists of peers that are in force.  The
  * caller must call port_update_state() next, since the state borrows the
- * reason. */
-void
+ * reason.  Returns true if the reprieve has changed, for port_remember(). */
+bool
 separation_update(struct port *port)
 {
+    const struct logical_port *lp = logical_port_lookup(port->bridge,
+                                                        port->name);
+    const struct remote_port *holder = remote_port_lookup(port->bridge,
+                                                          port->name);
+    const struct sset *central = logical_port_get_peers(lp);
+    const struct sset *own = (port->policy.restricted
+                              ? &port->policy.allowed_peers : NULL);
     struct separation *s = &port->separation;
+    bool is_unseen = separation_is_ruled(port) && !port->options.companion;
+    bool is_separated = port->vlan || own || central;
+    bool has_changed = false;
     char *reason = NULL;
     char *warning = NULL;
-    bool is_unseen = s->has_rules && !port->options.companion
-                     && !port->policy.ignores_rules;
 
-    if (is_unseen && !s->has_iface_id) {
-        warning = xasprintf(
-            "the OpenFlow rules of bridge %s do not apply between ports "
-            "without a companion: give it one, or check its VLAN and its list "
-            "of peers", port->bridge);
-    } else if (is_unseen && !port->vlan) {
-        const struct sset *own = (port->policy.restricted
-                                  ? &port->policy.allowed_peers : NULL);
-        const struct sset *central = logical_port_get_peers(
-            logical_port_lookup(port->bridge, port->name));
+    if (is_separated) {
+        has_changed = reprieve_set(&s->reprieve, false, NULL);
+    } else if (holder && logical_port_follows_vm(lp)) {
+        has_changed = follow_holder(port, holder);
+    }
 
+    if (separation_is_ruled(port) && !sset_is_empty(&s->reprieve.peers)) {
+        warning = xstrdup(
+            "it keeps the peers that it was using before the upgrade, though "
+            "the OpenFlow rules cannot be asked for them, and loses them when "
+            "its VM or last program ends: give it a list of peers");
+    } else if (is_unseen && !is_separated && !s->reprieve.is_surveying) {
         /* The reason is short because a trace quotes it in 256 bytes. */
-        if (!own && !central) {
-            reason = xasprintf(
-                "the rules for its iface-id need a companion: give it one, a "
-                "VLAN (tag) or a list of peers (pvrdma-allowed-peers), or set "
-                "other_config:" POLICY_RULES_KEY "=warn on Bridge %s",
-                port->bridge);
-        } else if (admits_by_address(own) && admits_by_address(central)) {
-            warning = xstrdup(
-                "its list of peers has addresses, which other tenants "
-                "may use too: list ports or port groups instead, or give the "
-                "tenant a VLAN");
-        }
+        reason = xasprintf(
+            "the OpenFlow rules of bridge %s cannot see a port without a "
+            "companion: give it one, a VLAN (tag) or a list of peers "
+            "(pvrdma-allowed-peers)", port->bridge);
+    } else if (is_unseen && is_separated && !port->vlan
+               && admits_by_address(port, own)
+               && admits_by_address(port, central)) {
+        warning = xstrdup(
+            "its list of peers has addresses, which other tenants "
+            "may use too: list ports or port groups instead, or give the "
+            "tenant a VLAN");
     }
     set_sentence(port, &s->reason, reason);
     set_sentence(port, &s->warning, warning);
-}
-
-void
-separation_uninit(struct separation *s)
-{
-    free(s->reason);
-    free(s->warning);
+    return has_changed;
 }

@@ -29,7 +29,8 @@ describe(struct port *port)
 {
     const struct session *s;
 
-    port->path.vm_companion = port->n_vms && port->options.companion;
+    port->path.vm_companion = port->n_vms
+                              && port_options_get_own_tap(&port->options);
     port->path.vm_version = 0;
     port->path.vm_no_hca = NULL;
     LIST_FOR_EACH (s, node, &port->sessions) {

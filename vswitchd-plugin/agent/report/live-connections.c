@@ -38,7 +38,12 @@ struct connection {
     bool trusted, lacks_adapter;
 };
 
+/* A walk through the connections. */
 struct report {
+    void (*take)(struct report *, const struct connection *);
+    live_connections_visitor *visit;    /* For take_peer(). */
+
+    /* For take_row(). */
     struct ovsdb_idl_txn *txn;
     const char *host;
     struct pvrec_live_connection *rows[MAX_ROWS];
@@ -61,6 +66,12 @@ format_gid(const uint8_t *gid, char text[INET6_ADDRSTRLEN])
 
 static void
 add(struct report *r, const struct connection *c)
+{
+    r->take(r, c);
+}
+
+static void
+take_row(struct report *r, const struct connection *c)
 {
     char buffers[2][INET6_ADDRSTRLEN];
     const char *gid = format_gid(c->gid, buffers[0]);
@@ -268,15 +279,11 @@ add_gateway(struct report *r, const struct gateway *g)
 }
 
 static void
-answer(const struct pvrec_host_private *row, struct ovsdb_idl_txn *txn)
+add_all(struct report *r)
 {
-    struct report *r = xmalloc(sizeof *r);
     const struct gateway *g = NULL;
     const struct port *port = NULL;
 
-    *r = (struct report) { .txn = txn, .host = row->host,
-                           .is_partial = registry_is_resuming() };
-    sset_init(&r->keys);
     HMAP_FOR_EACH (g, node, gateways_get_all()) {
         add_gateway(r, g);
     }
@@ -287,6 +294,37 @@ answer(const struct pvrec_host_private *row, struct ovsdb_idl_txn *txn)
             add_session(r, s);
         }
     }
+}
+
+static void
+take_peer(struct report *r, const struct connection *c)
+{
+    if (c->peer || c->peer_gid) {
+        r->visit(c->port, c->peer, c->peer_gid);
+    }
+}
+
+/* Calls 'visit' for each connection, at least once. */
+void
+live_connections_visit(live_connections_visitor *visit)
+{
+    struct report *r = xzalloc(sizeof *r);
+
+    r->take = take_peer;
+    r->visit = visit;
+    add_all(r);
+    free(r);
+}
+
+static void
+answer(const struct pvrec_host_private *row, struct ovsdb_idl_txn *txn)
+{
+    struct report *r = xmalloc(sizeof *r);
+
+    *r = (struct report) { .take = take_row, .txn = txn, .host = row->host,
+                           .is_partial = registry_is_resuming() };
+    sset_init(&r->keys);
+    add_all(r);
     pvrec_host_private_set_connections(row, r->rows, r->n_rows);
     pvrec_host_private_set_connections_state(
         row, r->is_partial ? LIVE_CONNECTIONS_PARTIAL

@@ -18,6 +18,8 @@
  *
  * Thread-safety: one thread. */
 
+#include <stdint.h>
+
 /* An answer stays at least so long.  It is then dropped, because each change
  * of a definition fetches all rows. */
 #define LIVE_CONNECTIONS_KEEP_MS 30000
@@ -38,6 +40,11 @@
 struct ovsdb_idl;
 struct ovsdb_idl_txn;
 
+/* 'peer' is the name of a port, or NULL for the native endpoint 'peer_gid'. */
+typedef void live_connections_visitor(const char *port, const char *peer,
+                                      const uint8_t *peer_gid);
+
+void live_connections_visit(live_connections_visitor *);
 void live_connections_sync(struct ovsdb_idl *, struct ovsdb_idl_txn *,
                            const char *host);
 

@@ -25,8 +25,8 @@ static bool was_resuming;               /* At the last update(). */
 static long long int rest_until;        /* In time_msec(). */
 
 /* A device without a QEMU is no use. */
-static bool
-is_in_use(const struct port *port)
+bool
+ports_in_use_has(const struct port *port)
 {
     const struct session *s = NULL;
 
@@ -45,7 +45,7 @@ is_outdated(void)
     size_t n = 0;
 
     ACTIVE_PORT_FOR_EACH (port) {
-        if (is_in_use(port)) {
+        if (ports_in_use_has(port)) {
             if (!sset_contains(&current, port->name)) {
                 return true;
             }
@@ -63,7 +63,7 @@ update(void)
     was_resuming = registry_is_resuming();
     sset_clear(&current);
     ACTIVE_PORT_FOR_EACH (port) {
-        if (is_in_use(port)) {
+        if (ports_in_use_has(port)) {
             sset_add(&current, port->name);
         }
     }

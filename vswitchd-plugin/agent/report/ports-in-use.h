@@ -15,7 +15,9 @@
  * Thread-safety: one thread. */
 
 struct ovsdb_idl;
+struct port;
 
+bool ports_in_use_has(const struct port *);
 bool ports_in_use_run(void);
 void ports_in_use_wait(void);
 void ports_in_use_sync(struct ovsdb_idl *, const char *host);

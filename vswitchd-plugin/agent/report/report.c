@@ -37,6 +37,7 @@
 #include "agent/port/vm-session.h"
 #include "agent/report/blocked-lanes.h"
 #include "agent/report/gateway-report.h"
+#include "agent/report/ports-in-use.h"
 #include "agent/report/roce-report.h"
 #include "agent/report/translations.h"
 #include "agent/report/usage.h"
@@ -49,6 +50,7 @@
 #include "agent/uplink/uplinks.h"
 #include "common/escape.h"
 #include "common/ovs-compat.h"
+#include "common/peer-list.h"
 #include "hash.h"
 #include "openvswitch/dynamic-string.h"
 #include "openvswitch/json.h"
@@ -364,6 +366,26 @@ session_to_json(const struct session *s, bool with_qps)
     return json;
 }
 
+static void
+put_separation(struct json *json, const struct port *port)
+{
+    const struct reprieve *reprieve = &port->separation.reprieve;
+
+    if (port->path.reason && port->path.reason == port->separation.reason) {
+        json_object_put(json, "unseparated", json_boolean_create(true));
+    }
+    if (reprieve->is_surveying) {
+        json_object_put(json, "surveying", json_boolean_create(true));
+    } else if (path_is_unseparated(&port->path)
+               && !sset_is_empty(&reprieve->peers)) {
+        json_object_put(json, "kept_peers", json_string_create_nocopy(
+            peer_list_format(&reprieve->peers)));
+    } else if (path_is_unseparated(&port->path) && port->path.up
+               && path_admits_natives(registry_get_view(), &port->path)) {
+        json_object_put(json, "natives_closed", json_boolean_create(true));
+    }
+}
+
 static struct json *
 port_to_json(const struct port *port)
 {
@@ -398,12 +420,12 @@ port_to_json(const struct port *port)
                                port->policy.pod.namespace,
                                port->policy.pod.name);
     }
-    if (port_is_spare(port)) {
+    if (port_is_spare(port)
+        || (port->no_tap && port->path.reason == port->no_tap
+            && !ports_in_use_has(port))) {
         json_object_put(json, "standby", json_boolean_create(true));
     }
-    if (port->path.reason && port->path.reason == port->separation.reason) {
-        json_object_put(json, "unseparated", json_boolean_create(true));
-    }
+    put_separation(json, port);
     port_put_warning(port, json);
     rate_limit_put_json(&port->limit, json);
     return json;

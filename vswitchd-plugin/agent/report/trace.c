@@ -76,10 +76,13 @@ qp_type_name(enum port_qp_type type)
 static bool
 find_port(const char *name, struct trace *t, uint8_t gid[16])
 {
+    const struct remote_port *remote = remote_port_lookup(t->src->bridge,
+                                                          name);
     const struct port *port = registry_lookup(name);
-    const struct remote_port *remote
-        = port ? NULL : remote_port_lookup(t->src->bridge, name);
 
+    if (port && remote && port_stands_by(port)) {
+        port = NULL;
+    }
     t->dst_down = (port ? port->path.reason
                    : remote && !remote->path.up ? remote->path.reason : NULL);
     if (port) {
@@ -435,6 +438,9 @@ format_json(const struct trace *t)
             && direct_ports_match(t->src, find_direct_peer(t))
             && !direct_find_limited(t->src, find_direct_peer(t))));
     }
+    json_object_put(top, "untraced", json_boolean_create(
+        d->is_untraced && t->src->separation.has_rules));
+    json_object_put(top, "kept", json_boolean_create(d->is_reprieved));
     json_object_put_string(top, "rule", d->rule);
     json_object_put_string(top, "reason", d->reason);
     if (t->dst_down) {

@@ -123,6 +123,14 @@ describe_end(const struct pair *pair, int i, struct half_end *out)
     } else if (remote) {
         out->tunnel = remote->tunnel;
     }
+
+    /* The rules know the guest by another NIC. */
+    const struct path_nic *nic = port ? &port->path.nic
+                                 : remote ? &remote->path.nic : NULL;
+    if (nic && !IN6_IS_ADDR_UNSPECIFIED(&nic->ip)) {
+        out->mac = nic->mac;
+        out->address = nic->ip;
+    }
 }
 
 /* Returns the address from which the kernel would reach 'ip', or zeros. */
@@ -177,6 +185,12 @@ make_question(const struct probe *probe, struct half_question *q,
     }
     describe_end(pair, probe->sender, &q->from);
     describe_end(pair, !probe->sender, &q->to);
+    if (IN6_IS_ADDR_V4MAPPED(&q->from.address)
+        != IN6_IS_ADDR_V4MAPPED(&q->to.address)) {
+        half_set(half, FINDING_DROP, "options:companion-ip is of another "
+                 "family than the peer's address");
+        return false;
+    }
     q->own = pair->has_departure ? &pair->departure : NULL;
     q->peers = pair->has_crossing ? &pair->crossing : NULL;
     q->is_tunnel_astray = from->host && is_tunnel_astray(pair, to->port);

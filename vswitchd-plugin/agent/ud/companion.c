@@ -296,7 +296,7 @@ check_device(struct responder *r)
 static bool
 needs_responder(const struct port *port)
 {
-    return port && port->n_vms && port->options.companion;
+    return port && port->n_vms && port_options_get_own_tap(&port->options);
 }
 
 static void
