@@ -159,6 +159,7 @@ TESTSUITE_HELPERS = \
 	tests/system/lib/defaults-commands.py \
 	tests/system/lib/defaults-guard.py \
 	tests/system/lib/defaults-identity.py \
+	tests/system/lib/defaults-rules.py \
 	tests/system/lib/defaults-text.py \
 	tests/system/lib/loop-faults.py \
 	tests/system/lib/loop-echo.py \
@@ -358,6 +359,7 @@ GUESTS = \
 	tests/vms/storage.py \
 	tests/vms/succession.py
 EXTRA_DIST += \
+	tests/release/closing.py \
 	tests/release/exchange.py \
 	tests/release/gateway.py \
 	tests/release/keeper-spy \

@@ -215,6 +215,7 @@ utilities_pvrdma_ctl_SOURCES = \
 	utilities/ctl/doctor/doctor-report.c \
 	utilities/ctl/doctor/doctor-roce.c \
 	utilities/ctl/doctor/doctor-selinux.c \
+	utilities/ctl/doctor/doctor-separation.c \
 	utilities/ctl/doctor/doctor-server.c \
 	utilities/ctl/doctor/doctor-status.c \
 	utilities/ctl/doctor/doctor-upgrade.c \

@@ -9,6 +9,7 @@ import contextlib
 import json
 from typing import Callable, NamedTuple
 
+import closing
 import gateway
 import moves
 import network_rules
@@ -441,4 +442,8 @@ ALL = [
         OLD, '--hosts 2 --bare --network loopback --trust vm-user'), {
         'its NVMe gateway outlives an upgrade, and is then replaced':
             gateway.outlives_upgrade}),
+    Scenario('closing', nvme_array.WITH_FABRIC + sandbox(
+        OLD, '--hosts 2 --bare --network loopback --trust vm-user'), {
+        'ports that rules cannot see keep only what they were using':
+            closing.keeps_what_runs}),
 ]

@@ -306,3 +306,37 @@ probe_get_rows(const struct probe *probe, size_t operation)
     return probe_get(probe_get_element(probe->result, operation), "rows",
                      JSON_ARRAY);
 }
+
+/* Returns the value of 'key' in the OVSDB map 'column' of 'row', or "". */
+const char *
+probe_get_key(const struct json *row, const char *column, const char *key)
+{
+    const struct json *pairs
+        = probe_get_element(probe_get(row, column, JSON_ARRAY), 1);
+    const struct json *pair;
+
+    for (size_t i = 0; (pair = probe_get_element(pairs, i)); i++) {
+        const struct json *name = probe_get_element(pair, 0);
+        const struct json *value = probe_get_element(pair, 1);
+
+        if (value && value->type == JSON_STRING && name->type == JSON_STRING
+            && !strcmp(json_string(name), key)) {
+            return json_string(value);
+        }
+    }
+    return "";
+}
+
+/* Returns the object in 'array' whose string 'key' is 'name', or NULL. */
+const struct json *
+probe_find(const struct json *array, const char *key, const char *name)
+{
+    const struct json *item;
+
+    for (size_t i = 0; (item = probe_get_element(array, i)); i++) {
+        if (!strcmp(probe_get_string(item, key), name)) {
+            break;
+        }
+    }
+    return item;
+}

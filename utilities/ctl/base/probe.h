@@ -56,6 +56,10 @@ const struct json *probe_get(const struct json *object, const char *name,
 const char *probe_get_string(const struct json *object, const char *name);
 long long int probe_get_integer(const struct json *object, const char *name);
 const struct json *probe_get_element(const struct json *array, size_t i);
+const char *probe_get_key(const struct json *row, const char *column,
+                          const char *key);
+const struct json *probe_find(const struct json *array, const char *key,
+                              const char *name);
 const struct json *probe_get_rows(const struct probe *, size_t operation);
 
 #endif /* ctl/base/probe.h */

@@ -12,6 +12,7 @@
 #include "agent/cluster/claims.h"
 #include "common/heartbeat.h"
 #include "common/host-features.h"
+#include "common/port-terms.h"
 #include "ctl/db/liveness.h"
 #include "ctl/db/pvctl.h"
 #include "openvswitch/dynamic-string.h"
@@ -64,6 +65,17 @@ pvctl_binding_may_be_used(const struct pvrec_port_binding *b)
 
     return b->up || !(claims_get_turn(&b->options) & 1)
            || (host && smap_get(&host->features, HOST_FEATURE_IDS));
+}
+
+/* Is 'b' without its companion while no VM runs there?  libvirt makes a tap
+ * only for that time, so this is no fault. */
+bool
+pvctl_binding_awaits_vm(const struct pvrec_port_binding *b)
+{
+    return b->companion_ip[0] && !b->companion_mac[0]
+           && smap_get(&b->options, "companion")
+           && !smap_get(&b->options, PORT_TERMS_FAULTY)
+           && !smap_get(&b->options, "in-use");
 }
 
 /* Returns what about 'b' keeps it from holding 'port', or NULL. */

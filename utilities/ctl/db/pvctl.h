@@ -152,6 +152,7 @@ bool pvctl_port_allows(const struct pvrec_port *, const char *host);
 const struct pvrec_port_binding *
 pvctl_port_holder(const struct pvrec_port *);
 char *pvctl_port_claim_reasons(const struct pvrec_port *);
+bool pvctl_binding_awaits_vm(const struct pvrec_port_binding *);
 bool pvctl_binding_may_be_used(const struct pvrec_port_binding *);
 
 #define PVCTL_OUTDATED_FMT "the agent of host %s is older than release 0.8.0"

@@ -234,7 +234,7 @@ check_binding(struct outcome *o, const struct pvrec_port *port)
             o->state = "realised";
             o->note = smap_get(&b->options, "note");
             ds_put_cstr(&o->detail, o->note ? o->note : "");
-            if (!b->up) {
+            if (!b->up && !pvctl_binding_awaits_vm(b)) {
                 ds_put_format(&o->detail, "%sdown: %s",
                               o->detail.length ? "; " : "", b->reason);
             }

@@ -63,7 +63,16 @@ report_trace(struct doctor *doctor, const struct json *trace)
                       probe_get_string(trace, "reason"));
         return;
     }
-    doctor_report(doctor, DOCTOR_OK, "rules", NULL, "allowed, by %s", path);
+    if (probe_get(trace, "kept", JSON_TRUE)) {
+        doctor_report(doctor, DOCTOR_WARN, "rules", "give the ports a list of "
+                      "peers", "open, by %s, only because it was in use "
+                      "before the upgrade", path);
+    } else {
+        doctor_report(doctor, DOCTOR_OK, "rules", NULL, "allowed, by %s%s",
+                      path, probe_get(trace, "untraced", JSON_TRUE)
+                      ? "; the bridge's OpenFlow rules were not asked, since "
+                        "they cannot see this pair" : "");
+    }
     if (probe_get(trace, "probe", JSON_ARRAY)) {
         report_array(doctor, probe_get(trace, "probe", JSON_ARRAY));
     } else if (probe_get(trace, "host", JSON_STRING)) {

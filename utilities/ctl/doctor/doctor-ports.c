@@ -29,20 +29,6 @@
 #define KIB 1024ULL
 #define MIB (1024 * KIB)
 
-/* Returns the object in 'array' whose string 'key' is 'name', or NULL. */
-static const struct json *
-find(const struct json *array, const char *key, const char *name)
-{
-    const struct json *item;
-
-    for (size_t i = 0; (item = probe_get_element(array, i)); i++) {
-        if (!strcmp(probe_get_string(item, key), name)) {
-            break;
-        }
-    }
-    return item;
-}
-
 static void
 check_socket(struct doctor *doctor, const char *port)
 {
@@ -82,30 +68,6 @@ check_socket(struct doctor *doctor, const char *port)
     free(path);
 }
 
-/* Returns the malloc()ed commands that separate the port 'name' from other
- * tenants of OVN on 'bridge'. */
-static char *
-format_separation(const char *bridge, const char *name, bool is_defined)
-{
-    char *own = (is_defined
-                 ? xasprintf("\"pvrdma-ctl port-set %s %s vlan=VLAN\", or "
-                             "\"pvrdma-ctl port-set %s %s peers=PORT,...\"",
-                             SHELL_WORD(bridge), SHELL_WORD(name),
-                             SHELL_WORD(bridge), SHELL_WORD(name))
-                 : xasprintf("\"ovs-vsctl set Port %s tag=VLAN\", or "
-                             "\"ovs-vsctl set Interface %s other_config:"
-                             "pvrdma-allowed-peers=PORT,...\"",
-                             SHELL_WORD(name), SHELL_WORD(name)));
-    char *all = xasprintf("%s, or, if all tenants may reach each other, "
-                          "\"ovs-vsctl set Bridge %s other_config:"
-                          "pvrdma-rules=warn\"; see "
-                          "Documentation/howto/ovn.rst", own,
-                          SHELL_WORD(bridge));
-
-    free(own);
-    return all;
-}
-
 /* Checks the port 'name', which the agent shows as 'port'. */
 static void
 check_state(struct doctor *doctor, const char *name, const struct json *port)
@@ -120,9 +82,7 @@ check_state(struct doctor *doctor, const char *name, const struct json *port)
         doctor_report(doctor, DOCTOR_OK, "port", NULL, "%s stands by: %s",
                       name, reason);
     } else if (probe_get(port, "unseparated", JSON_TRUE)) {
-        char *remedy = format_separation(probe_get_string(port, "bridge"),
-                                         name,
-                                         probe_get(defined, name, JSON_TRUE));
+        char *remedy = doctor_format_separation(doctor, port);
 
         doctor_report(doctor, DOCTOR_FAIL, "port", remedy, "%s is down: %s",
                       name, reason);
@@ -348,8 +308,8 @@ check_rules(struct doctor *doctor, const char *name, const struct json *port)
 static void
 check_port(struct doctor *doctor, const char *name)
 {
-    const struct json *row = find(doctor->interfaces, "name", name);
-    const struct json *port = find(doctor->show, "port", name);
+    const struct json *row = probe_find(doctor->interfaces, "name", name);
+    const struct json *port = probe_find(doctor->show, "port", name);
     const char *error = probe_get_string(row, "error");
 
     if (port && doctor->bridge
@@ -359,7 +319,9 @@ check_port(struct doctor *doctor, const char *name)
                       probe_get_string(port, "bridge"));
     } else if (port) {
         check_state(doctor, name, port);
-        if (!doctor_check_gateways(doctor, name, port)) {
+        doctor_check_separation(doctor, port);
+        if (!doctor_check_gateways(doctor, name, port)
+            && !probe_get(port, "natives_closed", JSON_TRUE)) {
             check_native(doctor, name);
         }
         check_vm(doctor, name, port);
@@ -427,7 +389,7 @@ doctor_check_ports(struct doctor *doctor)
     size_t n = 0;
 
     if (doctor->port) {
-        item = find(doctor->show, "port", doctor->port);
+        item = probe_find(doctor->show, "port", doctor->port);
         check_uplinks(doctor, probe_get_string(item, "bridge"));
         check_port(doctor, doctor->port);
         doctor_check_copies(doctor, doctor->port);

@@ -195,6 +195,7 @@ check_ports(struct doctor *doctor)
             continue;
         }
         if (!smap_get(&b->options, GATEWAY_KEY_FOR) && is_in_service(b->host)
+            && !pvctl_binding_awaits_vm(b)
             && !count(&ports, b->up)) {
             report_port(doctor, DOCTOR_WARN, b, "doctor",
                         xasprintf("it is down: %s", b->reason));
@@ -305,6 +306,7 @@ summarize(struct doctor *doctor, const struct ovsdb_idl *idl)
     check_uplinks(doctor, idl);
     check_ports(doctor);
     check_kept(doctor, idl);
+    doctor_summarize_separation(doctor, idl);
 }
 
 /* Adds the findings of 'all' that have 'status'.  Text takes only so many as

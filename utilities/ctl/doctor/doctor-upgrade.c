@@ -193,6 +193,10 @@ doctor_check_upgrade(struct doctor *doctor, const struct ovsdb_idl *idl)
         if (is_asked_for(doctor, port->switch_, port->name)) {
             check_terms(doctor, idl, port);
             check_peers(doctor, port);
+            if (port->n_allowed_peers) {
+                sset_add_and_free(&doctor->listed, xasprintf(
+                    "%s/%s", port->switch_, port->name));
+            }
         }
     }
     if (!doctor->port && has_older_agent(idl)) {

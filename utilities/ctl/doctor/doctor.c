@@ -36,7 +36,10 @@ static const char config_query[] =
     SELECT("Open_vSwitch", "", "\"external_ids\"")
     SELECT("SSL", "", "\"private_key\",\"certificate\",\"ca_cert\","
            "\"external_ids\"")
-    SELECT("Interface", "[\"type\",\"==\",\"pvrdma\"]", "\"name\",\"error\"")
+    SELECT("Interface", "[\"type\",\"==\",\"pvrdma\"]", "\"name\",\"error\","
+           "\"options\",\"other_config\",\"external_ids\"")
+    SELECT("Bridge", "", "\"name\",\"controller\",\"fail_mode\","
+           "\"other_config\"")
     SELECT("Interface", "[\"external_ids\",\"includes\","
            "[\"map\",[[\"kubernetes-port\",\"1\"]]]]", "\"name\"")
     "]";
@@ -93,26 +96,6 @@ check_versions(struct doctor *doctor, const struct probe probes[])
     }
 }
 
-/* Returns the value of 'key' in the OVSDB map 'column' of 'row', or "". */
-static const char *
-get_from_map(const struct json *row, const char *column, const char *key)
-{
-    const struct json *pairs
-        = probe_get_element(probe_get(row, column, JSON_ARRAY), 1);
-    const struct json *pair;
-
-    for (size_t i = 0; (pair = probe_get_element(pairs, i)); i++) {
-        const struct json *name = probe_get_element(pair, 0);
-        const struct json *value = probe_get_element(pair, 1);
-
-        if (value && value->type == JSON_STRING && name->type == JSON_STRING
-            && !strcmp(json_string(name), key)) {
-            return json_string(value);
-        }
-    }
-    return "";
-}
-
 /* Finds the keys of a host with the rows 'root' of table Open_vSwitch and
  * 'ssl' of table SSL, which may be NULL.  Returns whether 'root' has them. */
 bool
@@ -120,9 +103,9 @@ doctor_find_keys(const struct json *root, const struct json *ssl,
                  struct doctor_keys *keys)
 {
     *keys = (struct doctor_keys) {
-        get_from_map(root, "external_ids", HOST_KEYS_PRIVATE_KEY),
-        get_from_map(root, "external_ids", HOST_KEYS_CERTIFICATE),
-        get_from_map(root, "external_ids", HOST_KEYS_CA_CERT),
+        probe_get_key(root, "external_ids", HOST_KEYS_PRIVATE_KEY),
+        probe_get_key(root, "external_ids", HOST_KEYS_CERTIFICATE),
+        probe_get_key(root, "external_ids", HOST_KEYS_CA_CERT),
     };
     if (keys->private_key[0] && keys->certificate[0] && keys->ca_cert[0]) {
         return true;
@@ -140,8 +123,8 @@ read_keys(struct doctor *doctor, const struct json *root,
 {
     doctor_find_keys(root, ssl, &doctor->keys);
     doctor->keys_reach_ovn = (
-        strstr(get_from_map(root, "external_ids", "ovn-remote"), "ssl:")
-        && (get_from_map(ssl, "external_ids", "pvrdma-joined")[0]
+        strstr(probe_get_key(root, "external_ids", "ovn-remote"), "ssl:")
+        && (probe_get_key(ssl, "external_ids", "pvrdma-joined")[0]
             || strstr(probe_get_string(ssl, "ca_cert"), "/pvrdma/ca.pem")));
 }
 
@@ -149,27 +132,28 @@ static void
 read_config(struct doctor *doctor, const struct probe *probe)
 {
     const struct json *row = probe_get_element(probe_get_rows(probe, 0), 0);
-    const char *name = get_from_map(row, "external_ids", "system-id");
+    const char *name = probe_get_key(row, "external_ids", "system-id");
     char hostname[HOST_NAME_MAX + 1] = "";
 
     if (!row) {
         return;
     }
     if (!name[0]) {
-        name = get_from_map(row, "external_ids", "hostname");
+        name = probe_get_key(row, "external_ids", "hostname");
     }
     if (!name[0] && !gethostname(hostname, sizeof hostname - 1)) {
         name = hostname;
     }
     doctor->host = xstrdup(name);
-    doctor->remote = get_from_map(row, "external_ids", "pvrdma-remote");
-    doctor->encap_ip = get_from_map(row, "external_ids", "pvrdma-encap-ip");
-    doctor->in_pod = get_from_map(row, "external_ids", "kubernetes-node")[0];
+    doctor->remote = probe_get_key(row, "external_ids", "pvrdma-remote");
+    doctor->encap_ip = probe_get_key(row, "external_ids", "pvrdma-encap-ip");
+    doctor->in_pod = probe_get_key(row, "external_ids", "kubernetes-node")[0];
     read_keys(doctor, row, probe_get_element(probe_get_rows(probe, 1), 0));
     doctor->interfaces = probe_get_rows(probe, 2);
-    doctor->has_pods = probe_get_element(probe_get_rows(probe, 3), 0);
-    doctor->admin_policies = get_from_map(row, "external_ids",
-                                          "kubernetes-admin-policies");
+    doctor->bridges = probe_get_rows(probe, 3);
+    doctor->has_pods = probe_get_element(probe_get_rows(probe, 4), 0);
+    doctor->admin_policies = probe_get_key(row, "external_ids",
+                                           "kubernetes-admin-policies");
 }
 
 /* Repeats what the agent knows to be wrong with the host. */
@@ -343,6 +327,7 @@ begin(struct doctor *doctor, const char *command)
     doctor->timeout_ms = (int) seconds * 1000 / N_ROUNDS;
     doctor->findings = json_array_create_empty();
     shash_init(&doctor->clocks);
+    sset_init(&doctor->listed);
     doctor->private_key = pvctl_options.private_key;
     doctor->certificate = pvctl_options.certificate;
     doctor->ca_cert = pvctl_options.ca_cert;
@@ -364,6 +349,7 @@ finish(struct doctor *doctor, struct probe probes[N_LOCAL_PROBES])
         probe_uninit(&probes[i]);
     }
     shash_destroy_free_data(&doctor->clocks);
+    sset_destroy(&doctor->listed);
     json_destroy(doctor->findings);
     free(doctor->host);
     return doctor->failed ? EXIT_FAILURE : EXIT_SUCCESS;

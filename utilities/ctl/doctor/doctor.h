@@ -24,6 +24,7 @@
 
 #include "compiler.h"
 #include "openvswitch/shash.h"
+#include "sset.h"
 
 struct expiry_chain;
 struct json;
@@ -66,6 +67,7 @@ struct doctor {
     struct doctor_keys keys;    /* Those that the agent uses. */
     bool keys_reach_ovn;        /* Ours are in table SSL, and OVN uses TLS. */
     const struct json *interfaces;      /* Rows of type pvrdma. */
+    const struct json *bridges; /* All rows. */
     bool in_pod;                /* The manifest for Kubernetes runs the agent,
                                  * and no ovs-vswitchd. */
     bool has_pods;              /* Its plugin has made a port here. */
@@ -74,6 +76,9 @@ struct doctor {
     /* From the agent; NULL where it did not answer. */
     const struct json *show;    /* pvrdma/show. */
     const struct json *health;  /* pvrdma/health. */
+
+    /* From the cluster's database. */
+    struct sset listed;         /* "SWITCH/PORT" if it has a list of peers. */
 
     /* The files of the keys that probes use, or NULL. */
     const char *private_key;
@@ -122,6 +127,9 @@ void doctor_read_clock(struct doctor *, const char *host,
 void doctor_check_clocks(struct doctor *);
 void doctor_check_server(struct doctor *);
 void doctor_check_ports(struct doctor *);
+char *doctor_format_separation(const struct doctor *, const struct json *port);
+void doctor_check_separation(struct doctor *, const struct json *port);
+void doctor_summarize_separation(struct doctor *, const struct ovsdb_idl *);
 void doctor_check_code(struct doctor *, const char *port, long long int pid);
 void doctor_check_roce_uplink(struct doctor *, const struct json *uplink);
 void doctor_check_fabric(struct doctor *, const char *uplink);
