@@ -336,6 +336,7 @@ GUESTS = \
 	tests/attach/domain-0.9.0.xml \
 	tests/attach/export-0.9.0 \
 	tests/attach/run \
+	tests/attach/security.py \
 	tests/attach/sessions.py \
 	tests/attach/starts.py \
 	tests/attach/topologies.py \

@@ -461,12 +461,14 @@ dist_attach_DATA = \
 	utilities/ctl/attach/exposed.py \
 	utilities/ctl/attach/hook.py \
 	utilities/ctl/attach/mark.py \
+	utilities/ctl/attach/nic.py \
 	utilities/ctl/attach/owner.py \
 	utilities/ctl/attach/placement.py \
 	utilities/ctl/attach/port.py \
 	utilities/ctl/attach/ram.py \
 	utilities/ctl/attach/remote.py \
 	utilities/ctl/attach/removal.py \
+	utilities/ctl/attach/rules.py \
 	utilities/ctl/attach/undo.py \
 	utilities/ctl/attach/virsh.py \
 	utilities/ctl/attach/xmltree.py

@@ -382,7 +382,9 @@ find_nic(struct domain *d)
         if (!xml_has(xml_child(device, "model"), "type", "vmxnet3")) {
             return ERROR_AT(device, "<interface> has the port's MAC or tap, "
                             "but the driver needs a vmxnet3 there; give it "
-                            "<model type='vmxnet3'/>, or remove it");
+                            "<model type='vmxnet3'/>, or remove it; with the "
+                            "port's options:companion-ip and without --tap it "
+                            "can stay as it is");
         }
         d->nic = device;
     }

@@ -5,6 +5,8 @@
     commands.py   vm-attach and vm-detach, which pvrdma-ctl hands over
       port.py       the port, through pvrdma-ctl
       remote.py     vm-attach --host
+      rules.py      what a port needs on a bridge with OpenFlow rules
+      nic.py        the NIC that stands for the port in those rules
       virsh.py      the domain and its QEMU
       placement.py  the device's place on the PCI bus
       ram.py        what shared RAM costs

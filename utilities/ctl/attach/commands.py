@@ -11,12 +11,13 @@ import json
 import shlex
 import signal
 from pathlib import Path
-from typing import NoReturn, Optional, cast
+from typing import NoReturn, Sequence, cast
 from xml.dom.minidom import Element, Node
 
 from . import PORT_NAME, Error, complain, mark, printable, reason, run, undo
-from . import placement, ram, remote, xmltree
+from . import nic, placement, ram, remote, xmltree
 from .port import Denied, Port, find_setting, name_for, this_host
+from .rules import Rules
 from .virsh import Domain, check_machine
 
 HOOK = Path('/etc/libvirt/hooks/qemu.d/ovs-pvrdma')
@@ -155,11 +156,17 @@ class Command:
             refusal = lines[-1].removeprefix('refusal: ')
         raise Error(f'domain {self.domain.name}: {refusal}')
 
-    def with_device(self, tap: Optional[str], *more: str) -> Element:
+    def with_device(self, settings: Sequence[str], *more: str) -> Element:
+        """'settings' are the port's."""
         before = self.without_device()[0]
         socket = self.domain.socket_dir() / f'{self.port.name}.sock'
+        tap = find_setting(settings, 'companion')
+        is_own_tap = tap and find_setting(settings, 'companion-ip') is None
         after = self.print_domain(before, [
-            f'--socket={socket}', *([f'--tap={tap}'] if tap else []), *more])
+            f'--socket={socket}', *([f'--tap={tap}'] if is_own_tap else []),
+            *more])
+        if tap and not is_own_tap:
+            nic.name_tap(after, tap)
         own = mark.write(after, self.port.switch, self.port.name, socket,
                          bool(placement.find_expander(after)))
         if port_id := self.port.definition_id():
@@ -167,11 +174,16 @@ class Command:
         undo.record(own, before, after)
         return after
 
-    def attach_new_port(self) -> None:
-        settings = self.port.complete(self.options.settings, this_host())
+    def with_present_port(self) -> Element:
+        return self.with_device([f'{key}={value}' for key, value
+                                 in self.port.options().items()])
+
+    def attach_new_port(self, rules: Rules) -> None:
+        host = this_host()
+        self.port.check_switch(host)
+        settings = self.port.complete(rules.complete(), host)
         stored = self.port.rehearse(settings)
-        trial = self.with_device(find_setting(settings, 'companion'),
-                                 f'--mac={REHEARSAL_MAC}')
+        trial = self.with_device(settings, f'--mac={REHEARSAL_MAC}')
         if self.options.dry_run:
             self.lines += [f'+{self.title}: {stored}'] + [
                 line.replace(REHEARSAL_MAC, 'MAC')
@@ -179,16 +191,16 @@ class Command:
             return
         try:
             self.port.add(settings)
-            self.domain.define(self.with_device(self.port.companion()))
+            self.domain.define(self.with_present_port())
         except BaseException:
             self.port.take_back()
             raise
         self.lines.append(f'Domain {self.domain.name} has the new '
                           f'{self.title}: {stored}')
 
-    def attach_old_port(self) -> None:
-        self.port.check_settings(self.options.settings)
-        root = self.with_device(self.port.companion())
+    def attach_old_port(self, rules: Rules) -> None:
+        rules.check_port()
+        root = self.with_present_port()
         lines = difference(self.root, root)
         self.changes = bool(lines)
         if self.options.dry_run:
@@ -200,11 +212,12 @@ class Command:
 
     def attach(self) -> None:
         check_machine(self.root)
+        rules = Rules(self.options, self.domain, self.port)
         owner = self.port.owner()
         if owner is None:
-            self.attach_new_port()
+            self.attach_new_port(rules)
         elif owner in ('', self.domain.uuid):
-            self.attach_old_port()
+            self.attach_old_port(rules)
         else:
             raise Error(f'{self.title} belongs to the domain with UUID '
                         f'{owner}; give --port another name, or, if that '
@@ -215,7 +228,7 @@ class Command:
                 f'Restart the domain to give it the device: shut '
                 f'{self.domain.name} down, and start it with virsh.  A reboot '
                 'within the guest is not enough.')
-        self.lines += [*self.losses, *ram.losses(self.root)]
+        self.lines += [*rules.lines, *self.losses, *ram.losses(self.root)]
         if find_setting(self.options.settings, 'max-pinned') is None:
             self.lines += ram.copies(self.root, self.port.name)
         if self.displacement:

@@ -15,6 +15,7 @@ from . import Error, Result, complain, reason, run, run_on
 
 OWNER_KEY = 'pvrdma-domain'
 ID_KEY = 'definition-id'
+EVERYBODY = 'everybody'
 TIMEOUT_S = 30
 HOST_KEYS = ('host', 'hosts', 'requested-host')
 
@@ -25,11 +26,11 @@ class Denied(Error):
 
 def rows(result: Result) -> list[dict[str, Any]]:
     """Returns the table that a command has printed last, with maps as dicts
-    and without other structured cells."""
+    and sets as lists.  A set of one element is that element."""
     table = json.loads(result.stdout.splitlines()[-1])
-    return [{heading: dict(cell[1]) if isinstance(cell, list) else cell
-             for heading, cell in zip(table['headings'], row)
-             if not isinstance(cell, list) or cell[0] == 'map'}
+    return [{heading: cell if not isinstance(cell, list)
+             else dict(cell[1]) if cell[0] == 'map' else cell[1]
+             for heading, cell in zip(table['headings'], row)}
             for row in table['data']]
 
 
@@ -76,7 +77,9 @@ def dhcp_address(settings: Sequence[str]) -> Optional[str]:
     'settings' decide on DHCP themselves."""
     address = re.search(r'(?<![:\d])(\d+\.){3}\d+(/\d+)?',
                         find_setting(settings, 'ip') or '')
-    is_open = find_setting(settings, 'dhcp', 'companion') is None
+    is_open = find_setting(settings, 'dhcp') is None and (
+        find_setting(settings, 'companion') is None
+        or find_setting(settings, 'companion-ip') is not None)
     return address[0] if address and is_open else None
 
 
@@ -103,10 +106,43 @@ class Port:
     def owner(self) -> Optional[str]:
         """Returns the UUID of the port's domain, '' for the operator's port,
         or None if the port does not exist."""
-        for row in rows(self.ctl('find', 'Port', 'name=' + json.dumps(
-                self.name), 'switch=' + json.dumps(self.switch))):
-            return str(row['external_ids'].get(OWNER_KEY, ''))
-        return None
+        row = self.row()
+        return str(row['external_ids'].get(OWNER_KEY, '')) if row else None
+
+    def find(self, table: str, name: str, *trial: str) -> dict[str, Any]:
+        """Returns the switch's row as it would be after the commands 'trial',
+        or {}."""
+        words = ['--dry-run', *trial, '--'] if trial else []
+        return next(iter(rows(self.ctl(
+            *words, 'find', table, 'name=' + json.dumps(name),
+            'switch=' + json.dumps(self.switch)))), {})
+
+    def row(self) -> dict[str, Any]:
+        return self.find('Port', self.name)
+
+    def is_separated(self, settings: Optional[Sequence[str]] = None) -> bool:
+        """Does its definition, or a new one with 'settings', give the port a
+        VLAN or a list of peers?"""
+        try:
+            own = (self.row() if settings is None else
+                   self.find('Port', self.name, *self.addition(settings)))
+        except Denied:                  # The repeated command checks it.
+            return find_setting(settings or [], 'vlan', 'tag', 'peers',
+                                'portgroup') is not None
+        group = (self.find('Port_Group', own['port_group'])
+                 if own['port_group'] else {})
+        vlan, peers = (own[column] if own[column] != [] else group.get(column)
+                       for column in ('vlan', 'allowed_peers'))
+        return bool(vlan or (peers and peers != EVERYBODY))
+
+    def is_separated_on(self, host: str) -> bool:
+        """The same for the settings of run_on()'s 'host'."""
+        ports, interfaces = (
+            ask_switch('--if-exists', 'list', table, self.name, host=host)
+            for table in ('Port', 'Interface'))
+        return any(row['tag'] for row in ports) or any(
+            row['other_config'].get('pvrdma-allowed-peers', EVERYBODY)
+            != EVERYBODY for row in interfaces)
 
     def definitions(self, kind: str, *trial: str) -> dict[str, dict[str, Any]]:
         """Returns the switch's definitions of 'kind' by their names, as they
@@ -116,10 +152,12 @@ class Port:
         return {row['name']: row for row in rows(result)
                 if row['kind'] == kind}
 
-    def companion(self) -> Optional[str]:
-        for row in ask_switch('--if-exists', 'list', 'Interface', self.name):
-            return str(row['options'].get('companion', '')) or None
-        return None
+    def options(self, host: str = '') -> dict[str, str]:
+        """Returns those that the port has on run_on()'s 'host'."""
+        for row in ask_switch('--if-exists', 'list', 'Interface', self.name,
+                              host=host):
+            return dict(row['options'])
+        return {}
 
     def definition_id(self) -> str:
         """Returns '' for a port that this host lacks, or has made by hand."""
@@ -140,7 +178,9 @@ class Port:
                 return
         except Denied:
             pass                        # So it would be a change.
-        if '/' in (dhcp_address(settings) or '') and not self.companion():
+        options = self.options()
+        if '/' in (dhcp_address(settings) or '') and (
+                'companion' not in options or 'companion-ip' in options):
             words.append('dhcp=true')   # Else port-set drops the prefix.
         raise Error(f'switch {self.switch} has a port {self.name} with other '
                     'settings.  To use that port, give no settings; to change '
@@ -175,7 +215,6 @@ class Port:
 
     def complete(self, settings: Sequence[str], host: str) -> list[str]:
         """Returns 'settings' with the defaults for a domain of 'host'."""
-        self.check_switch(host)
         result = list(settings)
         hosts = find_setting(settings, *HOST_KEYS)
         if hosts is None:

@@ -3,7 +3,7 @@
 """vm-attach --host: the port is defined here, and the domain edited there.
 
 So the other host needs no right to define.  It is trusted with nothing but the
-names of its domain and of itself."""
+names of its domain and of itself, and with its own bridge and NICs."""
 import argparse
 import json
 import re
@@ -11,6 +11,7 @@ from pathlib import Path
 
 from . import PORT_NAME, Error, complain, mark, reason, run_on
 from .port import Port, ask_switch, name_for
+from .rules import Rules
 from .virsh import Domain
 
 
@@ -46,19 +47,22 @@ def attach(bindir: Path,
         raise Error(f'"{name}" cannot name the port of domain {domain.uuid}; '
                     'give --port a name of letters, digits, "_", "." and "-"')
     port = Port(bindir, options.ctl, options.switch, name, domain.uuid)
+    rules = Rules(options, domain, port)
     if port.owner() is not None:
-        port.check_settings(options.settings)
+        rules.check_port()
         return attach_there(options, domain, port)
 
     ids = ask_switch('list', 'Open_vSwitch', host=options.host)[0]
-    settings = port.complete(options.settings,
-                             str(ids['external_ids'].get('system-id', '')))
+    host = str(ids['external_ids'].get('system-id', ''))
+    port.check_switch(host)
+    settings = port.complete(rules.complete(), host)
     line = f'port {name} of switch {port.switch}: {port.rehearse(settings)}'
     if options.dry_run:
-        return True, ['+' + line, f'+the device of domain {domain.name}']
+        return True, ['+' + line, f'+the device of domain {domain.name}',
+                      *rules.lines]
     try:
         port.add(settings)
-        return True, ['Defined ' + line,
+        return True, ['Defined ' + line, *rules.lines,
                       *attach_there(options, domain, port)[1]]
     except BaseException:
         port.take_back()
