@@ -440,6 +440,8 @@ libpvrdma_agent_a_SOURCES = \
 	vswitchd-plugin/agent/rules/outcome.h \
 	vswitchd-plugin/agent/rules/pairs.c \
 	vswitchd-plugin/agent/rules/pairs.h \
+	vswitchd-plugin/agent/rules/question.c \
+	vswitchd-plugin/agent/rules/question.h \
 	vswitchd-plugin/agent/rules/rules.c \
 	vswitchd-plugin/agent/rules/rules.h \
 	vswitchd-plugin/agent/rules/switch-ports.c \

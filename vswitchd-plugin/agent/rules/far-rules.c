@@ -58,7 +58,8 @@ encode_frame(const struct frame *frame)
     return json;
 }
 
-/* An agent of 0.9.0 sends none of these. */
+/* An agent of 0.9.0 sends none of these.  With options:companion-ip even the
+ * family of the addresses may differ from the pair's. */
 static bool
 decode_more(const struct json *json, struct frame *frame, uint32_t *pcp)
 {
@@ -79,7 +80,7 @@ decode_more(const struct json *json, struct frame *frame, uint32_t *pcp)
         || !far_get_gid(json, "remote", t->remote.s6_addr)) {
         return false;
     }
-    frame_set_addresses(flow, &src, &dst);
+    frame_init(flow, flow->dl_src, flow->dl_dst, &src, &dst);
     flow->nw_tos = tos;
     flow->nw_ttl = ttl;
     flow->tp_src = htons(src_port);

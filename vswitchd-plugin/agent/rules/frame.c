@@ -21,20 +21,6 @@ is_ipv4(const struct flow *flow)
     return flow->dl_type == htons(ETH_TYPE_IP);
 }
 
-/* The addresses must be of the family that 'flow' has. */
-void
-frame_set_addresses(struct flow *flow, const struct in6_addr *src,
-                    const struct in6_addr *dst)
-{
-    if (is_ipv4(flow)) {
-        flow->nw_src = in6_addr_get_mapped_ipv4(src);
-        flow->nw_dst = in6_addr_get_mapped_ipv4(dst);
-    } else {
-        flow->ipv6_src = *src;
-        flow->ipv6_dst = *dst;
-    }
-}
-
 /* Makes '*flow' a packet of RoCEv2 without a tag, from no port. */
 void
 frame_init(struct flow *flow, struct eth_addr src, struct eth_addr dst,
@@ -46,7 +32,13 @@ frame_init(struct flow *flow, struct eth_addr src, struct eth_addr dst,
     flow->dl_dst = dst;
     flow->dl_type = htons(IN6_IS_ADDR_V4MAPPED(ip_src) ? ETH_TYPE_IP
                                                        : ETH_TYPE_IPV6);
-    frame_set_addresses(flow, ip_src, ip_dst);
+    if (is_ipv4(flow)) {
+        flow->nw_src = in6_addr_get_mapped_ipv4(ip_src);
+        flow->nw_dst = in6_addr_get_mapped_ipv4(ip_dst);
+    } else {
+        flow->ipv6_src = *ip_src;
+        flow->ipv6_dst = *ip_dst;
+    }
     flow->nw_proto = IPPROTO_UDP;
     flow->nw_ttl = 64;
     flow->tp_src = htons(FRAME_SOURCE_PORT);

@@ -47,8 +47,6 @@ bool frame_has_two_tags(const struct flow *);
 bool frame_headers_equal(const struct flow *, const struct flow *);
 bool frame_equals(const struct frame *, const struct frame *);
 
-void frame_set_addresses(struct flow *, const struct in6_addr *src,
-                         const struct in6_addr *dst);
 void frame_push_vlan(struct flow *, uint16_t tci);
 bool frame_set_field(struct flow *, const char *field, const char *value);
 bool frame_translate(struct flow *, const char *nat);

@@ -9,18 +9,14 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "agent/cluster/remote-ports.h"
-#include "agent/port/registry.h"
 #include "agent/rules/pairs.h"
+#include "agent/rules/question.h"
 #include "agent/rules/switch-ports.h"
 #include "agent/rules/vswitchd.h"
 #include "agent/rules/walk.h"
-#include "common/source-address.h"
-#include "common/value.h"
 #include "coverage.h"
 #include "openvswitch/poll-loop.h"
 #include "openvswitch/vlog.h"
-#include "packets.h"
 #include "timeval.h"
 #include "util.h"
 #include "vswitch-idl.h"
@@ -75,126 +71,6 @@ tracer_destroy(void)
     vswitchd_close();
     switch_ports_uninit(&ports);
     shash_destroy_free_data(&dumps);
-}
-
-/* Questions. */
-
-/* A guest sends to its router what is outside the prefixes of its addresses.
- * If the sending one has none, the usual length is guessed. */
-static void
-describe_link(const struct port_options *o, const struct in6_addr *peer,
-              struct half_end *out)
-{
-    bool is_ipv4 = IN6_IS_ADDR_V4MAPPED(peer);
-
-    out->is_off_link = !IN6_IS_ADDR_LINKLOCAL(peer);
-    out->knows_prefix = !out->is_off_link;
-    for (size_t i = 0; i < o->n_ips; i++) {
-        int length = o->prefixes[i] >= 0 ? o->prefixes[i] : is_ipv4 ? 24 : 64;
-        struct in6_addr mask = ipv6_create_mask(length + (is_ipv4 ? 96 : 0));
-        struct in6_addr differences = ipv6_addr_bitxor(&o->ips[i], peer);
-
-        if (IN6_IS_ADDR_V4MAPPED(&o->ips[i]) != is_ipv4) {
-            continue;
-        }
-        differences = ipv6_addr_bitand(&differences, &mask);
-        out->is_off_link &= ipv6_addr_is_set(&differences);
-        out->knows_prefix |= o->prefixes[i] >= 0
-                             && ipv6_addr_equals(&o->ips[i], &out->address);
-    }
-}
-
-static void
-describe_end(const struct pair *pair, int i, struct half_end *out)
-{
-    const struct pair_end *end = &pair->ends[i];
-    const struct port *port = end->host ? NULL : registry_lookup(end->port);
-    const struct remote_port *remote
-        = end->host ? remote_port_lookup(pair->bridge, end->port) : NULL;
-
-    *out = (struct half_end) { .port = end->port, .is_local = !end->host,
-                               .mac = end->mac, .address = end->address };
-    if (port) {
-        out->companion = port->options.companion;
-        out->router = port->options.has_router_mac ? &port->options.router_mac
-                                                   : NULL;
-        out->vlan = port->vlan;
-        describe_link(&port->options, &pair->ends[!i].address, out);
-    } else if (remote) {
-        out->tunnel = remote->tunnel;
-    }
-
-    /* The rules know the guest by another NIC. */
-    const struct path_nic *nic = port ? &port->path.nic
-                                 : remote ? &remote->path.nic : NULL;
-    if (nic && !IN6_IS_ADDR_UNSPECIFIED(&nic->ip)) {
-        out->mac = nic->mac;
-        out->address = nic->ip;
-    }
-}
-
-/* Returns the address from which the kernel would reach 'ip', or zeros. */
-static struct in6_addr
-find_source(const struct in6_addr *ip)
-{
-    char text[INET6_ADDRSTRLEN];
-
-    value_format_ip(ip, text);
-    return source_address_get_default(&in6addr_any, text);
-}
-
-/* Does the other host's tunnel end at an address that is not this host's? */
-static bool
-is_tunnel_astray(const struct pair *pair, const char *own_port)
-{
-    const struct in6_addr *end
-        = &pair->crossing.frames[MEDIUM_TUNNEL].tunnel.remote;
-    const struct port *port = registry_lookup(own_port);
-
-    if (!ipv6_addr_is_set(end)
-        || (port && ipv6_addr_equals(end, &port->tunnel))
-        || ipv6_addr_equals(end, &pair->departure.crossing
-                                      .frames[MEDIUM_TUNNEL].tunnel.local)) {
-        return false;
-    }
-
-    struct in6_addr source = find_source(end);
-    return !ipv6_addr_equals(&source, end);
-}
-
-/* Fills '*q'.  Returns false, and fills '*half', if 'probe' needs no trace. */
-static bool
-make_question(const struct probe *probe, struct half_question *q,
-              struct half *half)
-{
-    const struct pair *pair = probe->pair;
-    const struct pair_end *from = &pair->ends[probe->sender];
-    const struct pair_end *to = &pair->ends[!probe->sender];
-
-    if (!from->is_up || !to->is_up) {
-        half_set(half, FINDING_UNKNOWN, "a VM is moving");
-        return false;
-    }
-    if (!from->has_companion || (from->host && !to->has_companion)) {
-        *half = (struct half) { .finding = FINDING_PASS };
-        return false;
-    }
-    if (from->host && (!pair->has_crossing || !pair->has_departure)) {
-        half_set(half, FINDING_UNKNOWN, "it is not known how packets come");
-        return false;
-    }
-    describe_end(pair, probe->sender, &q->from);
-    describe_end(pair, !probe->sender, &q->to);
-    if (IN6_IS_ADDR_V4MAPPED(&q->from.address)
-        != IN6_IS_ADDR_V4MAPPED(&q->to.address)) {
-        half_set(half, FINDING_DROP, "options:companion-ip is of another "
-                 "family than the peer's address");
-        return false;
-    }
-    q->own = pair->has_departure ? &pair->departure : NULL;
-    q->peers = pair->has_crossing ? &pair->crossing : NULL;
-    q->is_tunnel_astray = from->host && is_tunnel_astray(pair, to->port);
-    return true;
 }
 
 /* Answers. */
@@ -276,13 +152,9 @@ doubt_drop(struct probe *probe, const char *bridge, struct half *half)
 static void
 note_departure(struct probe *probe, struct departure *d)
 {
-    struct frame_tunnel *t = &d->crossing.frames[MEDIUM_TUNNEL].tunnel;
     struct pair *pair = probe->pair;
 
-    /* The kernel's datapath leaves the source to the routes. */
-    if (d->crossing.takes[MEDIUM_TUNNEL] && !ipv6_addr_is_set(&t->local)) {
-        t->local = find_source(&t->remote);
-    }
+    question_complete_departure(d);
 
     bool is_new = probe->half.finding != FINDING_PASS
                   || !crossing_equals(&pair->departure.crossing, &d->crossing);
@@ -379,7 +251,7 @@ take_step(void *probe_, const char *text, const char *error)
     struct half half;
 
     earn_pause_by(probe, text);
-    if (make_question(probe, &q, &half)) {
+    if (question_make(probe, &q, &half)) {
         walk_take(probe->walk, &q, &ports, text, error);
         go_on(probe, &q, 1);
     } else {
@@ -453,7 +325,7 @@ start(struct probe *probe)
     struct half_question q = { };
     struct half half;
 
-    if (!make_question(probe, &q, &half)) {
+    if (!question_make(probe, &q, &half)) {
         finish(probe, &half);
     } else if (why_away) {
         finish_without_switch(probe);
