@@ -328,6 +328,8 @@ test_walk_outages(void)
     ask("10.2.0.2");
     CU_ASSERT_EQUAL(WALK(FLOW DO("output:4") SAY("neighbor cache miss")
                          END("drop")), FINDING_UNKNOWN);
+    CU_ASSERT_EQUAL(WALK(FLOW DO("ALL") SAY("output to native tunnel")
+                         END("drop")), FINDING_UNKNOWN);
     CU_ASSERT_EQUAL(WALK(FLOW DO("drop") END("drop")), FINDING_DROP);
     absent = "t2";
     CU_ASSERT_EQUAL(WALK(FLOW DO("drop") END("drop")), FINDING_UNKNOWN);

@@ -237,7 +237,9 @@ note_port(struct outcome *o, const struct outcome_scene *s,
         o->has_arrived = true;
     } else if (to->is_local && !is_for_guest(&e->headers.real, to, port)) {
         o->detail = ", with a MAC, tag or address that is not the receiver's";
-    } else if (!note_goal(o, s, e, port) && e->port != OFPP_ALL) {
+    } else if (!note_goal(o, s, e, port)
+               && (e->port != OFPP_ALL
+                   || (e->has_underlay && port->kind == SWITCH_PORT_TUNNEL))) {
         /* A spanning tree, or a tunnel's underlay, has kept it back. */
         o->is_away = true;
     }

@@ -384,6 +384,7 @@ read_remark_on_output(struct parser *p, const char *remark)
     struct trace_event *e = &p->trace->events[p->event];
 
     if (e->port == OFPP_ALL) {
+        e->has_underlay |= after(remark, "output to native tunnel") != NULL;
         return;                 /* It is about one port of many. */
     }
     if (after(remark, "Nonexistent output port")) {
@@ -478,14 +479,17 @@ static void
 read_bridge(struct parser *p, const char *name, size_t level)
 {
     bool is_first = !p->n_scopes;
-    size_t event = p->event;
+    size_t flooding_event = NO_EVENT;
     const struct switch_port *in = NULL;
 
-    if (!is_first && event != NO_EVENT) {
-        const struct trace_event *e = &p->trace->events[event];
+    if (!is_first && p->event != NO_EVENT) {
+        const struct trace_event *e = &p->trace->events[p->event];
 
         in = switch_ports_find_entry(p->ports, e->bridge, e->port, name);
-        p->trace->is_incomplete |= !in && e->port == OFPP_ALL;
+        if (e->port == OFPP_ALL) {
+            flooding_event = p->event;
+            p->trace->is_incomplete |= !in && !e->has_underlay;
+        }
     }
 
     struct scope *s = enter(p, SCOPE_BRIDGE, level);
@@ -493,8 +497,7 @@ read_bridge(struct parser *p, const char *name, size_t level)
     s->is_first_bridge = is_first;
     s->is_copy = !is_first && !in;
     s->bridge_event = NO_EVENT;
-    s->flooding_event = in && p->trace->events[event].port == OFPP_ALL
-                        ? event : NO_EVENT;
+    s->flooding_event = flooding_event;
     if (in) {
         p->state.headers.seen.in_port.ofp_port = in->ofport;
         p->state.headers.seen.tunnel.tun_id = 0;

@@ -51,6 +51,7 @@ struct trace_event {
 
     /* OFPP_ALL: the text does not tell which. */
     ofp_port_t port;
+    bool has_underlay;          /* One of those is a tunnel in user space. */
 
     /* For TRACE_BRIDGE: the last flow that the packet meets there. */
     char flow[112];             /* "table 0, priority 100: ip,nw_src=...". */
