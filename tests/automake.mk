@@ -16,6 +16,7 @@ TESTSUITE_AT = \
 	tests/system/agent/disk.at \
 	tests/system/agent/privileges.at \
 	tests/system/agent/released-state.at \
+	tests/system/agent/generated.at \
 	tests/system/agent/rules.at \
 	tests/system/agent/schema.at \
 	tests/system/agent/vm-agent.at \
@@ -118,6 +119,18 @@ TESTSUITE_HELPERS = \
 	tests/system/agent/diagnosis.py \
 	tests/system/agent/doctor-qemu.py \
 	tests/system/agent/doctor.py \
+	tests/system/agent/generated/__main__.py \
+	tests/system/agent/generated/changes.py \
+	tests/system/agent/generated/dice.py \
+	tests/system/agent/generated/frames.py \
+	tests/system/agent/generated/hosts.py \
+	tests/system/agent/generated/links.py \
+	tests/system/agent/generated/network.py \
+	tests/system/agent/generated/packets.py \
+	tests/system/agent/generated/pipeline.py \
+	tests/system/agent/generated/report.py \
+	tests/system/agent/generated/topology.py \
+	tests/system/agent/generated/trial.py \
 	tests/system/agent/outdated.py \
 	tests/system/agent/played-qemu.py \
 	tests/system/agent/founding.py \
