@@ -231,6 +231,8 @@ class Ovn(contextlib.ExitStack):
     """Debian's OVN in 'root', with Geneve between the dummy datapaths of the
     sandbox's hosts."""
 
+    hosts = HOSTS
+
     def __init__(self, root, bridge='br-int'):
         super().__init__()
         self.dir = here = Path(os.environ['PVRDMA_SANDBOX'])
@@ -247,25 +249,28 @@ class Ovn(contextlib.ExitStack):
         on('', 'ovn-nbctl', TIMEOUT, 'init')
         self.start('fabric', 'ovn-northd')
         self.controllers = {}
-        for host in HOSTS:
-            script = here / host / 'ovs-vswitchd.start'     # For real tunnels.
-            script.write_text(script.read_text().replace('dummy=override',
-                                                         'dummy=system'))
-            far.restart(host, 'ovs-vswitchd', far.stop)
-            vsctl('add-br under -- add-port under nic -- set Open_vSwitch . '
-                  f'external_ids:ovn-remote=unix:{path} '
+        for host in self.hosts:
+            self.make_underlay(host)
+            vsctl(f'set Open_vSwitch . external_ids:ovn-remote=unix:{path} '
                   f'external_ids:ovn-bridge={bridge} '
                   'external_ids:ovn-encap-type=geneve '
                   f'external_ids:ovn-encap-ip=10.2.0.{host[1]}', host=host)
-            self.raise_underlay(host)
             self.start_controller(host)
-        for host in HOSTS:
+        for host in self.hosts:
             vsctl(f'wait-until Bridge {bridge} fail_mode=secure', host=host)
 
     def start(self, host, program, *arguments):
         return self.enter_context(running(
             'on', host, 'env', f'OVN_RUNDIR={self.dir}', shutil.which(program),
             *arguments))
+
+    def make_underlay(self, host):
+        script = self.dir / host / 'ovs-vswitchd.start'     # For real tunnels.
+        script.write_text(script.read_text().replace('dummy=override',
+                                                     'dummy=system'))
+        far.restart(host, 'ovs-vswitchd', far.stop)
+        vsctl('add-br under -- add-port under nic', host=host)
+        self.raise_underlay(host)
 
     @staticmethod
     def raise_underlay(host):
