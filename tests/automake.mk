@@ -10,6 +10,7 @@ TESTSUITE_AT = \
 	tests/system/agent/diagnosis.at \
 	tests/system/agent/health.at \
 	tests/system/agent/idle-ports.at \
+	tests/system/agent/ovn-networks.at \
 	tests/system/agent/ovs-versions.at \
 	tests/system/agent/paths.at \
 	tests/system/agent/policy.at \
@@ -87,6 +88,10 @@ TESTSUITE_HELPERS = \
 	tests/support/id_tables.py \
 	tests/support/fill-database.py \
 	tests/support/network_faults.py \
+	tests/support/namespace_guest.py \
+	tests/support/neutron.py \
+	tests/support/ovn_networks.py \
+	tests/support/ovn_site.py \
 	tests/support/pair.sh \
 	tests/support/large_guest.py \
 	tests/support/nvme_array.py \
@@ -95,6 +100,7 @@ TESTSUITE_HELPERS = \
 	tests/support/played_vm.py \
 	tests/support/prometheus.py \
 	tests/support/tenants.py \
+	tests/support/unpack-ovn-release \
 	tests/support/vm_nvme.py \
 	tests/support/port_messages.py \
 	tests/support/port_client.py \
@@ -143,6 +149,7 @@ TESTSUITE_HELPERS = \
 	tests/system/agent/lost-conditions.py \
 	tests/system/agent/metrics.py \
 	tests/system/agent/monitoring.py \
+	tests/system/agent/ovn-networks.py \
 	tests/system/agent/ovn.py \
 	tests/system/agent/path-changes.py \
 	tests/system/agent/disk.py \
