@@ -207,6 +207,16 @@ test_walk_normal(void)
         CU_ASSERT_EQUAL(WALK(remarks[i], "bridge(\"br0\")\n" END("drop")),
                         FINDING_DROP);
     }
+
+    /* A mirror's copy may have taken the packet through NAT with it. */
+    CU_ASSERT_EQUAL(WALK(
+        "bridge(\"br0\")\n" DO("bridge(\"br1\")") "         0. priority 1\n"
+        "            ct(commit,nat(dst=10.1.0.1))\n"
+        "            nat(dst=10.1.0.1)\n"
+        "             -> Sets the packet to an untracked state\n"
+        DO("NORMAL") SAY("forwarding to learned port") END("5"), DELIVERS),
+        FINDING_DROP);
+    CU_ASSERT_EQUAL(result.half.cause, CAUSE_ACTION);
     CU_ASSERT_EQUAL(WALK(FLOW DO("NORMAL") WARN("disallowed VLAN VID for this "
                                                 "input port") END("drop"),
                          DELIVERS), FINDING_DROP);
@@ -331,6 +341,14 @@ test_walk_outages(void)
     CU_ASSERT_EQUAL(WALK(FLOW DO("ALL") SAY("output to native tunnel")
                          END("drop")), FINDING_UNKNOWN);
     CU_ASSERT_EQUAL(WALK(FLOW DO("drop") END("drop")), FINDING_DROP);
+
+    /* The list of ports still has the tunnel that the flood misses. */
+    CU_ASSERT(!WALK(FLOW DO("output:4") END(TUNNEL("10.2.0.2"))));
+    last = result.departure;
+    question.own = &last;
+    CU_ASSERT_EQUAL(WALK(FLOW DO("output:4") WARN("Nonexistent output port")
+                         DO("output:3") END(TUNNEL("10.2.0.3"))),
+                    FINDING_UNKNOWN);
     absent = "t2";
     CU_ASSERT_EQUAL(WALK(FLOW DO("drop") END("drop")), FINDING_UNKNOWN);
 

@@ -139,12 +139,14 @@ static bool
 is_makeshift(const struct outcome_scene *s, const struct frame *frame)
 {
     const struct half_question *q = s->q;
+    const struct departure *own = q->own;
 
     return has_lost_tunnel(q, s->ports)
-           || (q->own && q->own->crossing.takes[MEDIUM_TUNNEL]
+           || (own && own->crossing.takes[MEDIUM_TUNNEL]
                && !is_to_peers_host(q, frame)
-               && !switch_ports_lookup(s->ports,
-                                       q->own->ports[MEDIUM_TUNNEL].name));
+               && (is_to_peers_host(q, &own->crossing.frames[MEDIUM_TUNNEL])
+                   || !switch_ports_lookup(s->ports,
+                                           own->ports[MEDIUM_TUNNEL].name)));
 }
 
 /* Of a flood's many outputs, a tunnel to the peer's host is preferred, then a
@@ -210,8 +212,10 @@ note_goal(struct outcome *o, const struct outcome_scene *s,
             o->has_arrived = true;
         } else if (frame_has_two_tags(&out->frame.flow)) {
             outcome_note_cause(o, CAUSE_ACTION);
-        } else if (port->kind != SWITCH_PORT_TUNNEL
-                   || !is_makeshift(s, &out->frame)) {
+        } else if (port->kind == SWITCH_PORT_TUNNEL
+                   && is_makeshift(s, &out->frame)) {
+            outcome_note_cause(o, CAUSE_THIRD_HOST);
+        } else {
             o->has_arrived = true;
             depart(o, s->q, e, port, &out->frame);
         }
@@ -239,7 +243,8 @@ note_port(struct outcome *o, const struct outcome_scene *s,
         o->detail = ", with a MAC, tag or address that is not the receiver's";
     } else if (!note_goal(o, s, e, port)
                && (e->port != OFPP_ALL
-                   || (e->has_underlay && port->kind == SWITCH_PORT_TUNNEL))) {
+                   || (e->has_underlay
+                       && port->kind == SWITCH_PORT_TUNNEL))) {
         /* A spanning tree, or a tunnel's underlay, has kept it back. */
         o->is_away = true;
     }

@@ -36,7 +36,9 @@ struct state {
 struct scope {
     enum scope_type type;
     size_t level;               /* The least indentation of its lines. */
-    bool is_copy;               /* Nothing within it counts. */
+    bool is_copy;               /* Nothing within it counts... */
+    bool is_mirrored;           /* ...since it is a mirror's. */
+    bool is_at_normal;          /* Its last action is NORMAL. */
     const char *bridge;
     bool is_first_bridge;
     size_t bridge_event;        /* Or NO_EVENT. */
@@ -60,10 +62,14 @@ struct parser {
     struct ds tunnel_actions;
     const char *next_fork;      /* Where its section is to be sought. */
 
+    /* NAT has changed a mirror's copy.  Some versions change the packet itself
+     * with it, and only the datapath's actions would tell. */
+    bool has_stray_nat;
+
     /* The last action. */
-    const char *action;
     size_t event;               /* Its TRACE_OUTPUT, or NO_EVENT. */
     bool is_in_ct;              /* Lines are those of its exec() or nat(). */
+    bool is_committing;         /* That ct() commits. */
 };
 
 /* Returns what follows 'prefix' in 's', or NULL if 's' begins otherwise. */
@@ -94,6 +100,8 @@ enter(struct parser *p, enum scope_type type, size_t level)
     s->type = type;
     s->level = level;
     s->is_copy = s != p->scopes && s[-1].is_copy;
+    s->is_mirrored = s != p->scopes && s[-1].is_mirrored;
+    s->is_at_normal = false;
     s->bridge = s != p->scopes ? s[-1].bridge : "";
     s->is_first_bridge = s == p->scopes || s[-1].is_first_bridge;
     s->bridge_event = s != p->scopes ? s[-1].bridge_event : NO_EVENT;
@@ -332,20 +340,22 @@ read_action(struct parser *p, const char *action)
     const char *nat = after(action, "nat(");
 
     if (p->is_in_ct) {
-        if (nat && after(p->action, "ct(commit")
-            && !frame_translate(&p->state.headers.real, nat)) {
-            p->trace->is_incomplete = true;
+        if (nat && p->is_committing) {
+            p->trace->is_incomplete |= !frame_translate(&p->state.headers.real,
+                                                        nat);
+            p->has_stray_nat |= top(p)->is_mirrored && strchr(nat, '=');
         }
         return;
     }
     place_action(p, action);
-    p->action = action;
     p->event = NO_EVENT;
+    top(p)->is_at_normal = !strcmp(action, "NORMAL");
 
     if (find_output(action) != OFPP_NONE) {
         add_output(p, find_output(action));
     } else if (after(action, "ct(")) {
         p->is_in_ct = true;
+        p->is_committing = after(action, "ct(commit");
     } else if (after(action, "clone(")) {
         enter(p, SCOPE_CLONE, top(p)->level)->next = after(action, "clone(");
     } else if (after(action, "check_pkt_larger(")) {
@@ -416,13 +426,16 @@ read_remark(struct parser *p, const char *remark)
         read_remark_on_output(p, remark);
     } else if (ovs_scan(remark, "output port is %"SCNu16, &port)) {
         if (u16_to_ofp(port) == OFPP_NORMAL) {
-            p->action = "NORMAL";
+            top(p)->is_at_normal = true;
         } else {
             add_output(p, u16_to_ofp(port));
         }
-    } else if (!strcmp(p->action, "NORMAL") && follows_admission(remark)) {
-        add_event(p, TRACE_NORMAL);
-        p->action = "";
+    } else if (top(p)->is_at_normal && follows_admission(remark)) {
+        if (p->has_stray_nat) {
+            p->trace->is_incomplete = true;
+        } else {
+            add_event(p, TRACE_NORMAL);
+        }
     } else if (ovs_scan(remark, "%63s is now %127s", field, value)) {
         set_field(p, field, value);
     } else if (strstr(remark, "no live bucket")) {
@@ -492,7 +505,10 @@ read_bridge(struct parser *p, const char *name, size_t level)
         }
     }
 
+    bool is_mirrored = !is_first && !in && !top(p)->is_copy
+                       && !top(p)->is_at_normal;
     struct scope *s = enter(p, SCOPE_BRIDGE, level);
+    s->is_mirrored |= is_mirrored;
     s->bridge = name;
     s->is_first_bridge = is_first;
     s->is_copy = !is_first && !in;
@@ -545,7 +561,6 @@ read_line(struct parser *p, char *line)
         return;
     }
     p->event = NO_EVENT;
-    p->action = "";
 }
 
 /* Fills '*trace' by 'text', the trace of a packet with the headers 'sent'.
@@ -577,7 +592,7 @@ trace_text_parse(const char *text, const struct trace_headers *sent,
 
     struct parser p = {
         .trace = trace, .ports = ports, .state.headers = *sent,
-        .next_fork = actions, .action = "", .event = NO_EVENT,
+        .next_fork = actions, .event = NO_EVENT,
     };
     char *copy = xmemdup0(text, end - text);
     char *save = NULL;
