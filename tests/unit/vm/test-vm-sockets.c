@@ -133,6 +133,90 @@ test_sockets_resumption(void)
     CU_ASSERT(stream.greeted);
 }
 
+/* Sends a VERSION with the 'size' bytes of 'json', and returns the JSON of the
+ * reply.  With 'is_resumed', a worker has received it and died. */
+static const char *
+greet(const char *json, size_t size, bool is_resumed)
+{
+    static struct vfu_stream stream;
+    static struct {
+        struct vfu_header header;
+        struct vfu_version version;
+        char json[VFU_MAX_MESSAGE];
+    } m;
+    const size_t start = sizeof m.header + sizeof m.version;
+    struct vfu_server server = { .ops = NULL };
+    int fds[2];
+
+    m = (typeof(m)) { { .command = VFU_VERSION, .size = start + size } };
+    memcpy(m.json, json, size);
+    stream = (struct vfu_stream) { .greeted = is_resumed };
+    CU_ASSERT(!socketpair(AF_UNIX, SOCK_STREAM, 0, fds));
+    if (is_resumed) {
+        memcpy(stream.input, &m, m.header.size);
+        stream.n_bytes = m.header.size;
+        vfu_resume(&server, fds[0], &stream);
+        CU_ASSERT(!vfu_handle_input(&server));
+    } else {
+        vfu_init(&server, fds[0], &stream);
+        CU_ASSERT(write(fds[1], &m, m.header.size) > 0 && !vfu_run(&server));
+    }
+    vfu_uninit(&server);
+
+    ssize_t n = read(fds[1], &m, sizeof m);
+    CU_ASSERT(n == m.header.size
+              && m.header.size == start + strlen(m.json) + 1);
+    close(fds[1]);
+    return m.json;
+}
+
+static void
+test_sockets_own_migration(void)
+{
+#define QEMU "{\"capabilities\": {\"migration\": {\"pgsize\": 4096}, " \
+             "\"max_msg_fds\": 16, \"max_data_xfer_size\": 1048576, " \
+             "\"write_multiple\": true"
+#define REPLY "{\"capabilities\":{\"max_msg_fds\":8," \
+              "\"max_data_xfer_size\":4096,\"write_multiple\":true"
+    static const char *const replies[] = {
+        REPLY "}}", REPLY ",\"x-own-migration\":true}}",
+    };
+    static const struct {
+        const char *json;
+        bool is_repeated;
+    } rows[] = {
+        { QEMU "}}", false },
+        { QEMU ", \"x-own-migration\": true}}", true },
+        { QEMU ",\"x-own-migration\":true}}", true },
+        { QEMU ",\"x-own-migration\"\n:\ttrue}}", true },
+        { QEMU ", \"x-own-migration\": false}}", false },
+        { QEMU ", \"x-own-migration-2\": true}}", false },
+        { QEMU ", \"list\": [\"x-own-migration\", true]}}", false },
+        { QEMU ", \"x-own-migration\": tru", false },
+        { QEMU ", \"x-own-migration\"", false },
+    };
+#undef QEMU
+#undef REPLY
+
+    for (size_t i = 0; i < 2 * sizeof rows / sizeof *rows; i++) {
+        const char *json = rows[i / 2].json;
+        const char *reply = greet(json, strlen(json) + 1, i % 2);
+
+        CHECK_ROW(i, strcmp(reply, replies[rows[i / 2].is_repeated]), 0);
+        CHECK_ROW(i, strlen(reply) <= strlen(json), true);
+    }
+
+    /* No JSON, and the longest, which lacks its null. */
+    static const char end[] = "\"x-own-migration\":true";
+    char json[VFU_MAX_MESSAGE - sizeof(struct vfu_header)
+              - sizeof(struct vfu_version)];
+
+    memset(json, ' ', sizeof json);
+    memcpy(json + sizeof json - (sizeof end - 1), end, sizeof end - 1);
+    CU_ASSERT_STRING_EQUAL(greet(json, 0, false), replies[0]);
+    CU_ASSERT_STRING_EQUAL(greet(json, sizeof json, false), replies[1]);
+}
+
 static void
 test_sockets_state_size(void)
 {
@@ -190,6 +274,7 @@ main(void)
     CU_ADD_TEST(suite, test_sockets_qtest);
     CU_ADD_TEST(suite, test_sockets_keeper);
     CU_ADD_TEST(suite, test_sockets_resumption);
+    CU_ADD_TEST(suite, test_sockets_own_migration);
     CU_ADD_TEST(suite, test_sockets_state_size);
     CU_ADD_TEST(suite, test_sockets_no_table);
     CU_ADD_TEST(suite, test_sockets_second_client);

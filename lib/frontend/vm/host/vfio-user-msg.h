@@ -47,6 +47,11 @@ struct vfu_version {
     uint16_t major, minor;
 };
 
+/* A boolean capability: the server migrates its state by other means than
+ * vfio-user.  A QEMU that proposes it blocks no migration if the reply repeats
+ * it. */
+#define VFU_OWN_MIGRATION "\"x-own-migration\""
+
 #define VFU_DMA_READ 1U
 #define VFU_DMA_WRITE 2U
 

@@ -40,15 +40,38 @@ put(struct call *call, const void *data, size_t size)
     call->reply_size += size;
 }
 
-/* The client's capabilities limit what a server sends unasked.  This one sends
- * nothing, so it does not parse them. */
+/* Does the JSON of a VERSION give 'quoted_name' the value true?  No other part
+ * of that text matters, so it is not parsed further. */
+static bool
+is_proposed(const struct call *call, const char *quoted_name)
+{
+    static const char blanks[] = " \t\r\n";
+    size_t size = call->size - sizeof(struct vfu_version);
+    char json[VFU_MAX_MESSAGE];
+
+    memcpy(json, call->payload + sizeof(struct vfu_version), size);
+    json[size] = '\0';
+
+    const char *p = strstr(json, quoted_name);
+    if (!p) {
+        return false;
+    }
+    p += strlen(quoted_name);
+    p += strspn(p, blanks);
+    return *p == ':' && !strncmp(p + 1 + strspn(p + 1, blanks), "true", 4);
+}
+
+/* The client's limits concern what a server sends unasked, and this one sends
+ * nothing.  QEMU warns of a capability that it has not proposed, and its
+ * buffer for the reply is the request. */
 static int
 handle_version(struct vfu_server *server, struct call *call)
 {
     static const char capabilities[] =
         "{\"capabilities\":{\"max_msg_fds\":" STRING(VFU_MAX_FDS)
         ",\"max_data_xfer_size\":" STRING(VFU_MAX_DATA)
-        ",\"write_multiple\":true}}";
+        ",\"write_multiple\":true";
+    static const char own_migration[] = "," VFU_OWN_MIGRATION ":true";
     struct vfu_version version;
 
     memcpy(&version, call->payload, sizeof version);
@@ -60,7 +83,11 @@ handle_version(struct vfu_server *server, struct call *call)
     }
     version.minor = 0;
     put(call, &version, sizeof version);
-    put(call, capabilities, sizeof capabilities);
+    put(call, capabilities, strlen(capabilities));
+    if (is_proposed(call, VFU_OWN_MIGRATION)) {
+        put(call, own_migration, strlen(own_migration));
+    }
+    put(call, "}}", sizeof "}}");
     server->stream->greeted = true;
     return 0;
 }
