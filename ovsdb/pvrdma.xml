@@ -394,6 +394,12 @@
       With <ref column="companion_ip"/>: the companion's MAC, or empty while
       the companion is not on the bridge.
     </column>
+    <column name="qemu">
+      <code>blocked</code> if the QEMU that has the port's device on this host
+      blocks migration.  While such a QEMU waits for a VM, the host that has
+      the VM refuses to migrate it.  <code>doubtful</code> if the agent has not
+      seen that QEMU start, and it may be such a one.  Since schema 1.7.0.
+    </column>
     <column name="options">
       What the host tells others of its port: <code>trust</code>,
       <code>hca</code> (<code>trusted</code>, or <code>transport</code> with a
@@ -502,6 +508,10 @@
       so, and the second one's ports stay down.  When nothing has happened
       after five seconds, the row's owner is dead, or was this host before it
       booted, and the name is taken over.
+    </column>
+    <column name="qemu_blocks">
+      True if the host's installed QEMU blocks the migration of VMs on ports.
+      Since schema 1.7.0.
     </column>
     <column name="drain">
       Set by <code>pvrdma-ctl host-drain</code>: other hosts that live take all

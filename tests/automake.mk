@@ -230,6 +230,7 @@ TESTSUITE_HELPERS = \
 	tests/system/lib/vm-gateway.py \
 	tests/system/lib/vm-large.py \
 	tests/system/lib/vm-migration.py \
+	tests/system/lib/vm-stuck.py \
 	tests/system/lib/vm-stops.py \
 	tests/system/lib/vm-succession.py \
 	tests/system/multihost/central.py \

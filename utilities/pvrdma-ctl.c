@@ -159,10 +159,12 @@ static const struct ctl_command_syntax own_commands[] = {
     { "sync", 0, 0, "", pre_sync, cmd_sync, NULL, "", RW },
     /* These need no transaction; main() runs them. */
     { "allow-stale", 1, 1, "PORT", pre_standalone, NULL, NULL, "", RO },
+    { "allow-stuck", 1, 1, "PORT", pre_standalone, NULL, NULL, "", RO },
     { "cdi", 0, INT_MAX, "[PORT]...", pre_standalone, NULL, NULL, "--output=",
       RO },
     { "doctor", 0, 1, "[PORT]", pre_standalone, NULL, NULL, "", RO },
     { "ping", 2, 2, "PORT DESTINATION", pre_standalone, NULL, NULL, "", RO },
+    { "qemu-check", 0, 1, "[PROGRAM]", pre_standalone, NULL, NULL, "", RO },
     { "status", 0, 0, "", pre_standalone, NULL, NULL, "", RO },
     { "top", 0, 1, "[PORT]", pre_standalone, NULL, NULL, "", RO },
     /* These two change two databases; main() runs them. */
@@ -678,12 +680,15 @@ exit_if_alone(int argc, char *argv[], const struct shash *options)
         exit(cdi_main(argc, argv, shash_find_data(options, "--output")));
     } else if (!shash_is_empty(options)) {
         return;
-    } else if (!strcmp(argv[0], "allow-stale")) {
+    } else if (!strcmp(argv[0], "allow-stale")
+               || !strcmp(argv[0], "allow-stuck")) {
         exit(allow_stale_main(argc, argv));
     } else if (!strcmp(argv[0], "doctor")) {
         exit(doctor_main(argc, argv, db, NULL));
     } else if (!strcmp(argv[0], "ping")) {
         exit(doctor_ping_main(argc, argv, db));
+    } else if (!strcmp(argv[0], "qemu-check")) {
+        exit(doctor_qemu_main(argc, argv));
     } else if (!strcmp(argv[0], "status")) {
         exit(doctor_status_main(argc, argv, db));
     } else if (!strcmp(argv[0], "top")) {

@@ -66,6 +66,10 @@ libpvrdma_settings_la_SOURCES = \
 	vswitchd-plugin/common/port-options.h \
 	vswitchd-plugin/common/port-terms.c \
 	vswitchd-plugin/common/port-terms.h \
+	vswitchd-plugin/common/qemu-program.c \
+	vswitchd-plugin/common/qemu-program.h \
+	vswitchd-plugin/common/qemu-verdict.c \
+	vswitchd-plugin/common/qemu-verdict.h \
 	vswitchd-plugin/common/roce-options.c \
 	vswitchd-plugin/common/roce-options.h \
 	vswitchd-plugin/common/setting.c \
@@ -218,6 +222,8 @@ libpvrdma_agent_a_SOURCES = \
 	vswitchd-plugin/agent/config/host-rows.h \
 	vswitchd-plugin/agent/config/identity.c \
 	vswitchd-plugin/agent/config/identity.h \
+	vswitchd-plugin/agent/config/installed-qemu.c \
+	vswitchd-plugin/agent/config/installed-qemu.h \
 	vswitchd-plugin/agent/config/last-good.c \
 	vswitchd-plugin/agent/config/last-good.h \
 	vswitchd-plugin/agent/config/ovs-names.c \
@@ -377,6 +383,8 @@ libpvrdma_agent_a_SOURCES = \
 	vswitchd-plugin/agent/port/session.h \
 	vswitchd-plugin/agent/port/staleness.c \
 	vswitchd-plugin/agent/port/staleness.h \
+	vswitchd-plugin/agent/port/stuck-vms.c \
+	vswitchd-plugin/agent/port/stuck-vms.h \
 	vswitchd-plugin/agent/port/vm-session.c \
 	vswitchd-plugin/agent/port/vm-session.h \
 	vswitchd-plugin/agent/report/array-work.c \

@@ -167,6 +167,7 @@ enum port_vm_answer {
 
     /* For a port that follows its VM. */
     PORT_VM_OTHER_TERMS = EXDEV,        /* It differs between its hosts. */
+    PORT_VM_NO_RETURN = ENOEXEC,        /* A QEMU that blocks awaits it. */
     PORT_VM_NO_DATABASE = ENETDOWN,     /* The cluster's is not reached. */
     PORT_VM_STORING = EAGAIN,           /* It has yet to store 'image'. */
 

@@ -7,6 +7,8 @@ compares all that it reads.
 """
 import contextlib
 import os
+import sys
+from pathlib import Path
 
 from commands import TIMEOUT, vsctl, wait_for
 from played_qemu import Mover
@@ -133,3 +135,29 @@ def stale_stays():
         install(new, 'h2')
         one.vm.run('reset')
         qemu.move()
+
+
+def stuck_beside_release():
+    """The database lacks the columns, so h1 lets the VM go, and only h2 itself
+    names it.  The release's device does not lift a patched QEMU's blocker."""
+    def is_stuck():
+        return any(line.startswith('pvrdma_port_stuck') and line.endswith(' 1')
+                   for line in agent('h2', 'pvrdma/metrics').splitlines())
+
+    old, new = versions()
+    played = Path(__file__).parents[1] / 'system/agent/played-qemu.py'
+    qemu = Path('qemu').absolute()
+    qemu.write_text(f'#!/bin/sh\ncd "{qemu.parent}"\nexec "{sys.executable}" '
+                    f'"{played}" blocker,patched "$@"\n')
+    qemu.chmod(0o755)
+    with open(Path(os.environ['PVRDMA_SANDBOX'], 'h2/env'), 'a') as env:
+        print(f'export PVRDMA_QEMU={qemu}', file=env)
+    restart('h2', 'ovs-pvrdmad', new)
+    with traveller(5) as one, one.traffic():
+        one.move_to('h2')
+        assert not is_stuck()
+        one.move_to('h1')
+        install(old, 'h2')
+        one.devices['h2'].reload()
+        one.move_to('h2')
+        wait_for('the verdict', is_stuck)

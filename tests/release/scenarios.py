@@ -435,7 +435,9 @@ ALL = [
         'a VM with a state of version 2': moves.version_2_moves,
         'a VM that began under its device is reloaded, and moves':
             moves.reloaded_and_moved,
-        'a stale VM does not move to it': moves.stale_stays}),
+        'a stale VM does not move to it': moves.stale_stays,
+        'its device beside a QEMU with a blocker':
+            moves.stuck_beside_release}),
     Scenario('greeting', sandbox(OLD, '--hosts 2 --ports p1'), {
         "its host opens a direct stream to today's": released_agent_dials}),
     Scenario('gateway', nvme_array.WITH_FABRIC + sandbox(

@@ -194,6 +194,15 @@ tests_unit_test_host_verdict_LDADD = -lcunit
 tests_unit_test_host_verdict_SOURCES = \
 	tests/unit/agent/test-host-verdict.c \
 	vswitchd-plugin/common/host-verdict.c
+
+check_PROGRAMS += tests/unit/test-qemu-verdict
+TESTS += tests/unit/test-qemu-verdict
+tests_unit_test_qemu_verdict_CPPFLAGS = -I$(srcdir)/tests \
+	-I$(srcdir)/vswitchd-plugin
+tests_unit_test_qemu_verdict_LDADD = -lcunit
+tests_unit_test_qemu_verdict_SOURCES = \
+	tests/unit/agent/test-qemu-verdict.c \
+	vswitchd-plugin/common/qemu-verdict.c
 endif
 
 # The Internet checksum.

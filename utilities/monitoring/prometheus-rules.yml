@@ -151,6 +151,16 @@ groups:
       description: >-
         Reboot the VM.  If its arrays were reverted too, run
         "pvrdma-ctl allow-stale PORT" on its host instead.
+  - alert: PvrdmaVmStuck
+    expr: pvrdma_port_stuck == 1
+    for: 1m
+    labels: {severity: warning}
+    annotations:
+      summary: A VM's QEMU blocks its migration and saving, or may do so.
+      description: >-
+        Install a QEMU up to 11.1.4 on its host, and put that package on hold.
+        Then shut the VM down and start it again.  "pvrdma-ctl status" tells
+        which steps are left.
   - alert: PvrdmaDeviceCrashed
     expr: >-
       increase(pvrdma_port_device_crashes_total[10m]) > 0 or

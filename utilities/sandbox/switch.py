@@ -49,6 +49,7 @@ def base_environment(directory, logs, bindir, places):
     env['OVS_LOGDIR'] = logs
     env['PVRDMA_RUNDIR'] = directory
     env['PVRDMA_PKGDATADIR'] = places.pkgdata
+    env.setdefault('PVRDMA_QEMU', '')   # The machine's may not be the VMs'.
     path = [bindir]
     path += env.get('PATH', '/usr/bin:/bin').split(':')
     path += [d for d in ('/usr/sbin', '/sbin') if d not in path]

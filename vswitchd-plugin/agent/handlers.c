@@ -29,6 +29,7 @@
 #include "agent/port/refusals.h"
 #include "agent/port/registry.h"
 #include "agent/port/session.h"
+#include "agent/port/stuck-vms.h"
 #include "agent/port/vm-session.h"
 #include "agent/report/qp-failures.h"
 #include "agent/stream/guest-socket.h"
@@ -175,6 +176,7 @@ handle_hello(struct session *s, const struct port_msg_hdr *hdr, int fds[])
         vm_session_begin(s);
         s->vm->takes_port = msg->version_max >= PORT_MSG_VERSION_IDS;
         s->vm->takes_stale = msg->version_max >= PORT_MSG_VERSION_STALE;
+        stuck_vms_update(s->port);
     }
     if (s->vm && hdr->flags & PORT_HELLO_ROCE) {
         s->roce = xzalloc(sizeof *s->roce);
@@ -638,7 +640,7 @@ static const struct handler {
     { PORT_MSG_DIRECT_UNSHARE, direct_handle },
     { PORT_MSG_ROCE_DENIED, roce_channel_handle_denied },
     { PORT_MSG_ROCE_TAP, roce_channel_handle_tap },
-    { PORT_MSG_VM_STATE, vm_session_handle_state },
+    { PORT_MSG_VM_STATE, stuck_vms_handle_state },
     { PORT_MSG_VM_STALE, vm_session_handle_stale },
     { PORT_MSG_NEIGHBOUR, neighbour_handle },
     { PORT_MSG_VM_LEAVE, connect_handle_vm_leave },
@@ -678,4 +680,5 @@ handlers_session_gone(struct session *s)
     s->port->n_cqs -= s->n_cqs;
     s->port->n_mrs -= s->n_mrs;
     vm_session_end(s);
+    stuck_vms_update(s->port);
 }

@@ -28,6 +28,7 @@
 #include "agent/config/certificate.h"
 #include "agent/config/host-backup.h"
 #include "agent/config/host-config.h"
+#include "agent/config/installed-qemu.h"
 #include "agent/config/ovs-view.h"
 #include "agent/config/state-writer.h"
 #include "agent/config/tls-versions.h"
@@ -490,6 +491,7 @@ run_once(struct ovs_view *view, struct host_config *hc)
     array_work_run();
     vm_health_run();
     kept_peers_run();
+    stuck_vms_run();
     state_writer_run();
     active_ports_prune();
 }
@@ -515,6 +517,7 @@ wait_once(const struct agent_exit *exit, struct ovs_view *view,
     trace_wait();
     vm_health_wait();
     kept_peers_wait();
+    installed_qemu_wait();
     state_writer_wait();
     events_wait();
     unixctl_server_wait(unixctl);
@@ -592,6 +595,7 @@ main(int argc, char *argv[])
     if (exit_request.cleanup) {
         cluster_withdraw();
     }
+    installed_qemu_destroy();
     top_destroy();
     trace_destroy();
     if (!exit_request.cleanup) {

@@ -55,6 +55,7 @@ const struct appctl_usage appctl_usages[] = {
     { "pvrdma/channels", "[port] [--format=json]" },
     { "pvrdma/ids", "[port] [--format=json]" },
     { "pvrdma/allow-stale", "port" },
+    { "pvrdma/allow-stuck", "port" },
     { "pvrdma/find-qp", "number [--format=json]" },
     { "pvrdma/forget-policy", "[--end-traffic]" },
     { "pvrdma/health", "" },

@@ -181,6 +181,7 @@ def every_command():
               'bundle',                                 # See monitoring.py.
               'ping', 'top',                # See vm-gateway-alerts.py.
               'allow-stale',                # See vm-gateway-stale.py.
+              'allow-stuck', 'qemu-check',  # See vm-stuck.py.
               'host-ok-to-stop',            # See vm-gateway-fabrics.py.
               'vm-attach', 'vm-detach'}                 # See tests/attach.
     write_file()

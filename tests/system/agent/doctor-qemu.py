@@ -59,8 +59,8 @@ def test_abilities():
         finds([], 'skip no QEMU .*--qemu', path='bin')
 
     play('blocker')
-    finds([NAMED], 'warn .* blocks migration .*vfio-user .* cannot.* can move '
-          'onto this QEMU, but .* without that blocker')
+    finds([NAMED], 'warn .* blocks migration .*vfio-user .* cannot.* can '
+          'neither move off it nor be saved; .* on that host')
     text = try_ctl('doctor', NAMED).stdout
     assert 'blocks migration' in text and '\x1b' not in text, text
 
@@ -73,6 +73,22 @@ def test_abilities():
           'warn .*lacks qtest.*migrate', 'warn .*lacks ivshmem-plain')
     play('no-board')
     finds([NAMED], r'warn .*unknown.*status 1 \(qemu: could not load PC BIOS')
+
+
+def test_check():
+    for traits, status, words in (
+            ('all', 0, 'has no blocker'), ('patched', 0, 'has no blocker'),
+            ('blocker,patched', 3, 'lifts'), ('blocker', 4, 'blocks'),
+            ('no-vfio-user-pci', 5, 'lacks'), ('no-board', 1, 'PC BIOS')):
+        play(traits)
+        done = attempt('env', f'PATH={QEMU.parent}', CTL, 'qemu-check')
+        assert done.returncode == status, done
+        assert words in (done.stderr if status == 1 else done.stdout), done
+    play('blocker,patched')
+    finds([NAMED], 'ok .* can run, migrate')
+    for arguments, words in ('a b', 'usage'), ('/nowhere', 'No such file'):
+        done = try_ctl('qemu-check ' + arguments)
+        assert done.returncode == 1 and words in done.stderr, done
 
 
 def sleeper_ends():

@@ -37,6 +37,7 @@ FAULTS = {
     'PathLost': ('nvme_path_up', '0x20'),
     'ArraySlow': ('nvme_oldest_command_seconds', '6x20'),
     'VmStale': ('port_stale', '1x20'),
+    'VmStuck': ('port_stuck', '1x20'),
     'DeviceCrashed': ('port_device_crashes_total', '0+1x20'),
     'DeviceStarved': ('port_cpu_wait_seconds_total', '0+15x20'),
     'TrafficRelayed': ('port_relayed_qps', '1x20'),

@@ -6,8 +6,9 @@
 usage: played-qemu.py TRAIT,... QEMU-ARGUMENT...
 
 A trait is "no-TYPE", for a type that this QEMU lacks; "blocker", for the patch
-that blocks the migration of each vfio-user device; or "no-board", for a QEMU
-that starts only with "-machine none".
+that blocks the migration of each vfio-user device; "patched", for the one that
+proposes x-own-migration; or "no-board", for a QEMU that starts only with
+"-machine none".
 """
 import json
 import socket
@@ -31,12 +32,16 @@ def call(server, command, payload):
     return server.recv(size - 16, socket.MSG_WAITALL)
 
 
-def create_device(options):
+def create_device(options, traits):
     assert options['driver'] == 'vfio-user-pci'
     Path('socket-path').write_text(options['socket']['path'])
     server = socket.socket(socket.AF_UNIX)
     server.connect(options['socket']['path'])
-    call(server, VERSION, bytes(4))
+    proposed = {'x-own-migration': True} if 'patched' in traits else {}
+    text = json.dumps({'capabilities': proposed}).encode() + b'\0'
+    reply = call(server, VERSION, bytes(4) + text)
+    if json.loads(reply[4:-1])['capabilities'].get('x-own-migration'):
+        traits.discard('blocker')
     reply = call(server, REGION_READ,
                  struct.pack('QII', 0, CONFIG_REGION, 256))
     assert len(reply) == 16 + 256
@@ -48,14 +53,16 @@ def say(message):
 
 
 def main(traits, *arguments):
-    traits = traits.split(',')
+    traits = set(traits.split(','))
     types = [name for name in TYPES if 'no-' + name not in traits]
     values = dict(zip(arguments, arguments[1:]))
     assert '-S' in arguments and values['-qmp'] == 'stdio', arguments
     if 'no-board' in traits and values.get('-machine') != 'none':
         sys.exit('qemu: warning: harmless\nqemu: could not load PC BIOS')
+    if '-device' in values and 'vfio-user-pci' not in types:
+        sys.exit("qemu: 'vfio-user-pci' is not a valid device model name")
     device = '-device' in values and create_device(
-        json.loads(values['-device']))
+        json.loads(values['-device']), traits)
     results = {
         'qmp_capabilities': {},
         'qom-list-types': [{'name': name} for name in types],

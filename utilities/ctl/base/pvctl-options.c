@@ -41,6 +41,7 @@ At a glance:\n\
   status                      print the cluster's faults, and a summary\n\
   top [--interval=MS] [PORT]  print this host's traffic, and its arrays\n\
   allow-stale PORT            let a reverted VM of this host reach arrays\n\
+  allow-stuck PORT            let a VM move to a QEMU that it cannot leave\n\
   ping [--array-port=N] PORT DESTINATION\n\
                               try an array or a peer without the guest\n\
   show                        print switches, ports and hosts\n\
@@ -48,6 +49,7 @@ At a glance:\n\
   bundle FILE                 collect reports and logs for a bug report\n\
   doctor [--qemu=PROGRAM] [PORT]\n\
                               check what this host's ports need\n\
+  qemu-check [PROGRAM]        try whether a QEMU blocks migration\n\
   cdi [--output=FILE] [--preload=file|environment] [PORT]...\n\
                               describe ports to container runtimes\n\
 \n\

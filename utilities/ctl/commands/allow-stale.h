@@ -4,10 +4,11 @@
 #ifndef CTL_COMMANDS_ALLOW_STALE_H
 #define CTL_COMMANDS_ALLOW_STALE_H 1
 
-/* The command "allow-stale", which calls the agent's pvrdma/allow-stale.
+/* The commands "allow-stale" and "allow-stuck", which call the agent's
+ * commands of those names.
  *
- * The permission lifts the mark in the VM's device.  Nothing stores it, so it
- * cannot apply to a later resumption. */
+ * Nothing stores such a permission, so it cannot apply to a later resumption
+ * or a later VM. */
 
 int allow_stale_main(int argc, char *argv[]);
 

@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "common/gateway-keys.h"
+#include "common/qemu-verdict.h"
 #include "ctl/base/pvctl-options.h"
 #include "ctl/base/warnings.h"
 #include "ctl/db/hostnames.h"
@@ -133,6 +134,19 @@ is_open(const struct pvrec_port_binding *b)
     return false;
 }
 
+static char *
+describe_use(const struct pvrec_host *host, const struct pvrec_port_binding *b)
+{
+    enum vm_qemu vm = qemu_verdict_from_string(b->qemu);
+
+    return qemu_verdict_is_stuck(vm)
+           ? xasprintf("port %s is in use, and %s; stop the VM (to let it "
+                       "migrate: %s)", b->port, qemu_verdict_explain(vm),
+                       qemu_verdict_get_remedy(vm, host->qemu_blocks))
+           : xasprintf("port %s is in use; migrate or stop its VM or programs",
+                       b->port);
+}
+
 /* Returns why the binding 'b' of 'host' needs that host, or NULL.  'moving'
  * has the ports whose VMs are between two hosts. */
 static char *
@@ -147,8 +161,7 @@ find_obstacle(const struct pvrec_host *host,
                          "on here; wait for the end of that", b->port);
     }
     if (is_open(b) && pvctl_binding_may_be_used(b)) {
-        return xasprintf("port %s is in use; migrate or stop its VM or "
-                         "programs", b->port);
+        return describe_use(host, b);
     }
     if (vm) {
         return describe_paths(host, b, vm);

@@ -29,7 +29,7 @@
 static const struct permission {
     const char *table;
     const char *authorization;
-    const char *update[19];     /* Ends with NULL. */
+    const char *update[20];     /* Ends with NULL. */
 } permissions[] = {
     { "Switch", "created_by", { NULL } },
     { "Port", "created_by", { NULL } },
@@ -37,11 +37,11 @@ static const struct permission {
       { "vlan", "mac", "up", "reason", "generation", "claim", "hw_version",
         "ids", "options", "live_arrays", "lost_arrays", "slow_arrays",
         "starved", "crashed_at", "ruled", "kept_peers", "companion_ip",
-        "companion_mac" } },
+        "companion_mac", "qemu" } },
     { "Port_Gid", "host", { "type", "claim" } },
     { "Host", "name",
       { "hostname", "encap_ip", "encap_port", "instance", "version",
-        "features" } },
+        "features", "qemu_blocks" } },
     { "Host_Private", "host",
       { "alive_at", "cfg", "ports_in_use", "resuming", "connections",
         "connections_state", "kept" } },

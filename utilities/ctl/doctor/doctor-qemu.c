@@ -3,24 +3,29 @@
  */
 
 /* The doctor's checks of the host's QEMU: whether it has the types that
- * "pvrdma-vm --print" uses, and whether it lets such a VM migrate. */
+ * "pvrdma-vm --print" uses, and whether it lets such a VM migrate.  The
+ * command "qemu-check" makes the second check alone. */
 
 #include <config.h>
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
-#include <unistd.h>
 
+#include "common/qemu-program.h"
+#include "common/qemu-verdict.h"
 #include "ctl/base/probe.h"
+#include "ctl/base/pvctl-options.h"
 #include "ctl/doctor/doctor.h"
 #include "ctl/doctor/qemu-probe.h"
+#include "db-ctl-base.h"
 #include "openvswitch/dynamic-string.h"
 #include "timeval.h"
 #include "util.h"
 
 #define OR_NAME ", or name the QEMU of this host's VMs with --qemu"
 #define MAX_REASONS_SIZE 1000
+#define CHECK_TIMEOUT_S 120     /* Of "qemu-check", by default. */
 
 struct qemu {
     struct doctor *doctor;
@@ -32,40 +37,6 @@ struct qemu {
      * if the user has named the QEMU: a host may serve only processes. */
     enum doctor_status useless;
 };
-
-/* Returns the program 'name' in the first 'length' bytes of 'dir', or NULL. */
-static char *
-find_in(const char *dir, size_t length, const char *name)
-{
-    char *path = xasprintf("%.*s/%s", (int) length, dir, name);
-    struct stat st;
-
-    if (dir[0] == '/' && !stat(path, &st) && S_ISREG(st.st_mode)
-        && !access(path, X_OK)) {
-        return path;
-    }
-    free(path);
-    return NULL;
-}
-
-/* Returns the host's QEMU, which the caller frees, or NULL.  Relative entries
- * of $PATH are skipped, since root may be in any directory. */
-static char *
-find_qemu(void)
-{
-    const char *path = getenv("PATH");
-
-    for (const char *dir = path ? path : "/usr/bin"; *dir;) {
-        size_t length = strcspn(dir, ":");
-        char *program = find_in(dir, length, "qemu-system-x86_64");
-
-        if (program) {
-            return program;
-        }
-        dir += length + (dir[length] == ':');
-    }
-    return find_in("/usr/libexec", strlen("/usr/libexec"), "qemu-kvm");
-}
 
 /* 'types' is the result of qom-list-types. */
 static bool
@@ -120,6 +91,23 @@ check_types(const struct qemu *qemu, const struct json *types)
     return has_all;
 }
 
+/* Returns the blockers in 'probe' of query-migrate, or NULL for none. */
+static const struct json *
+get_blockers(const struct qemu_probe *probe)
+{
+    const struct json *reasons = probe_get(probe->result, "blocked-reasons",
+                                           JSON_ARRAY);
+
+    return probe_get_element(reasons, 0) ? reasons : NULL;
+}
+
+/* Has this host a port that follows its VM to other hosts? */
+static bool
+has_migratable_ports(const struct doctor *doctor)
+{
+    return probe_get_integer(doctor->health, "migratable_ports") > 0;
+}
+
 /* Reports the blockers of a machine with a vfio-user device.  Returns true if
  * there is none. */
 static bool
@@ -132,31 +120,29 @@ check_blockers(const struct qemu *qemu)
     qemu_probe_run(&probe, qemu->program, QEMU_PROBE_VFIO_USER,
                    "query-migrate", qemu->deadline_ms);
 
-    const struct json *reasons = probe_get(probe.result, "blocked-reasons",
-                                           JSON_ARRAY);
+    const struct json *reasons = get_blockers(&probe);
     for (size_t i = 0; (reason = probe_get_element(reasons, i)); i++) {
         ds_put_format(&text, "%s%s", i ? "; " : "",
                       reason->type == JSON_STRING ? json_string(reason) : "?");
     }
 
-    bool is_blocked = probe_get_element(reasons, 0);
     if (probe.error) {
         doctor_report(qemu->doctor, DOCTOR_WARN, "qemu",
                       "correct that, or give a slow host a larger --timeout",
                       "the trial of %s with a vfio-user device has no result, "
                       "so whether VMs can migrate is unknown: %s", qemu->name,
                       probe.error);
-    } else if (is_blocked) {
-        doctor_report(qemu->doctor, DOCTOR_WARN, "qemu",
-                      "run VMs that must move under a QEMU without that "
-                      "blocker, such as 11.1.4",
+    } else if (reasons) {
+        doctor_report(qemu->doctor,
+                      has_migratable_ports(qemu->doctor) ? DOCTOR_FAIL
+                                                         : DOCTOR_WARN,
+                      "qemu", QEMU_REMEDY,
                       "%s blocks migration with a vfio-user device (%.*s), so "
-                      "a VM on a port can move onto this QEMU, but can "
-                      "neither move off it nor be saved", qemu->name,
-                      MAX_REASONS_SIZE, ds_cstr(&text));
+                      "a VM on a port can neither move off it nor be saved",
+                      qemu->name, MAX_REASONS_SIZE, ds_cstr(&text));
     }
 
-    bool can_migrate = !probe.error && !is_blocked;
+    bool can_migrate = !probe.error && !reasons;
     ds_destroy(&text);
     qemu_probe_uninit(&probe);
     return can_migrate;
@@ -194,11 +180,37 @@ check_qemu(struct qemu *qemu)
     qemu_probe_uninit(&probe);
 }
 
-/* Checks the QEMU that the user has named, or else the host's. */
+/* Names the VMs that the agent knows to be stuck. */
+static void
+check_vms(struct doctor *doctor)
+{
+    const struct json *vms = probe_get(doctor->health, "stuck_vms",
+                                       JSON_OBJECT);
+    bool host_blocks = probe_get(doctor->health, "qemu_blocks", JSON_TRUE);
+    const struct shash_node **sorted = vms ? shash_sort(json_object(vms))
+                                           : NULL;
+
+    for (size_t i = 0; sorted && i < shash_count(json_object(vms)); i++) {
+        const char *port = sorted[i]->name;
+        enum vm_qemu vm = qemu_verdict_from_string(probe_get_string(vms,
+                                                                    port));
+
+        if (qemu_verdict_is_stuck(vm)
+            && (!doctor->port || !strcmp(doctor->port, port))) {
+            doctor_report(doctor, DOCTOR_WARN, "vm",
+                          qemu_verdict_get_remedy(vm, host_blocks), "%s: %s",
+                          port, qemu_verdict_explain(vm));
+        }
+    }
+    free((void *) sorted);
+}
+
+/* Checks the QEMU that the user has named, or else the host's, and those of
+ * the running VMs. */
 void
 doctor_check_qemu(struct doctor *doctor)
 {
-    char *found = doctor->qemu ? NULL : find_qemu();
+    char *found = doctor->qemu ? NULL : qemu_program_find();
     struct qemu qemu = {
         .doctor = doctor,
         .program = doctor->qemu ? doctor->qemu : found,
@@ -214,4 +226,88 @@ doctor_check_qemu(struct doctor *doctor)
                       "no QEMU was found; ports for processes need none");
     }
     free(found);
+    check_vms(doctor);
+}
+
+/* The command "qemu-check". */
+
+static void
+run_probe(struct qemu_probe *probe, const char *program,
+          enum qemu_probe_machine machine, const char *command)
+{
+    unsigned int seconds = pvctl_options.timeout ? pvctl_options.timeout
+                                                 : CHECK_TIMEOUT_S;
+
+    qemu_probe_run(probe, program, machine, command,
+                   time_msec() + seconds * 1000LL);
+}
+
+static bool
+lacks_device(const char *program)
+{
+    struct qemu_probe probe;
+
+    run_probe(&probe, program, QEMU_PROBE_EMPTY, "qom-list-types");
+
+    bool lacks = probe.result && !has_type(probe.result, "vfio-user-pci");
+    qemu_probe_uninit(&probe);
+    return lacks;
+}
+
+/* Returns whether 'program' blocks, migrates or is useless with 'machine', or
+ * exits. */
+static enum host_qemu
+try_machine(const char *program, enum qemu_probe_machine machine)
+{
+    struct qemu_probe probe;
+
+    run_probe(&probe, program, machine, "query-migrate");
+    if (probe.error && !lacks_device(program)) {
+        ctl_fatal("qemu-check: %s cannot be asked: %s; repair that QEMU, or "
+                  "name another", program, probe.error);
+    }
+
+    enum host_qemu verdict = probe.error ? HOST_QEMU_USELESS
+                             : get_blockers(&probe) ? HOST_QEMU_BLOCKS
+                             : HOST_QEMU_MIGRATES;
+    qemu_probe_uninit(&probe);
+    return verdict;
+}
+
+static enum host_qemu
+try_qemu(const char *program)
+{
+    enum host_qemu plain = try_machine(program, QEMU_PROBE_PLAIN_VFIO_USER);
+
+    return plain == HOST_QEMU_BLOCKS
+           && try_machine(program, QEMU_PROBE_VFIO_USER) == HOST_QEMU_MIGRATES
+           ? HOST_QEMU_LIFTS : plain;
+}
+
+/* Returns the exit status, an enum host_qemu. */
+int
+doctor_qemu_main(int argc, char *argv[])
+{
+    static const char *const findings[] = {
+        [HOST_QEMU_MIGRATES] = "has no blocker for VMs on ports",
+        [HOST_QEMU_LIFTS] = "lifts its blocker for VMs on ports",
+        [HOST_QEMU_BLOCKS] = "blocks the migration of VMs on ports",
+        [HOST_QEMU_USELESS] = "lacks vfio-user-pci",
+    };
+
+    if (argc > 2 || (argc == 2 && (!argv[1][0] || argv[1][0] == '-'))) {
+        ctl_fatal("qemu-check: unexpected argument; usage: pvrdma-ctl "
+                  "qemu-check [PROGRAM]");
+    }
+    pvctl_options_require_plain(argv[0]);
+
+    char *program = argc == 2 ? xstrdup(argv[1]) : qemu_program_find();
+    if (!program) {
+        ctl_fatal("qemu-check: no QEMU was found; name the program");
+    }
+
+    enum host_qemu verdict = try_qemu(program);
+    printf("%s %s\n", program, findings[verdict]);
+    free(program);
+    return (int) verdict;
 }

@@ -15,6 +15,7 @@
 #include "common/escape.h"
 #include "common/gateway-keys.h"
 #include "common/ovs-compat.h"
+#include "common/qemu-verdict.h"
 #include "common/roce-options.h"
 #include "ctl/base/probe.h"
 #include "ctl/base/pvctl-options.h"
@@ -80,6 +81,11 @@ check_hosts(struct doctor *doctor, const struct ovsdb_idl *idl)
     const struct pvrec_host *host = NULL;
 
     PVREC_HOST_FOR_EACH (host, idl) {
+        if (host->qemu_blocks && pvctl_host_alive(host->name)) {
+            doctor_report(doctor, DOCTOR_WARN, "qemu", QEMU_REMEDY,
+                          "%s has a QEMU that blocks migration, so a VM that "
+                          "starts or arrives there cannot leave", host->name);
+        }
         if (host->drain) {
             ds_put_format(&drained, "%s%s", n_drained++ ? ", " : " (",
                           host->name);
@@ -182,6 +188,24 @@ check_vm(struct doctor *doctor, const struct pvrec_port_binding *b)
     }
 }
 
+/* A VM whose port has one host loses only saving, so it gets a warning. */
+static void
+check_stuck(struct doctor *doctor, const struct pvrec_port *port,
+            const struct pvrec_port_binding *b)
+{
+    const struct pvrec_host *host = pvctl_host_find(b->host);
+    enum vm_qemu vm = qemu_verdict_from_string(b->qemu);
+
+    if (host && qemu_verdict_is_stuck(vm)) {
+        doctor_report(doctor,
+                      vm == VM_QEMU_BLOCKED && pvctl_port_follows_vm(port)
+                      ? DOCTOR_FAIL : DOCTOR_WARN, "qemu",
+                      qemu_verdict_get_remedy(vm, host->qemu_blocks),
+                      "%s on %s: %s", b->port, b->host,
+                      qemu_verdict_explain(vm));
+    }
+}
+
 static void
 check_ports(struct doctor *doctor)
 {
@@ -201,6 +225,7 @@ check_ports(struct doctor *doctor)
                         xasprintf("it is down: %s", b->reason));
         }
         check_vm(doctor, b);
+        check_stuck(doctor, port, b);
         paths.n += b->n_live_arrays + b->n_lost_arrays;
         paths.n_well += b->n_live_arrays;
     }

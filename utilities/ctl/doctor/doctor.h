@@ -99,6 +99,7 @@ struct doctor {
 int doctor_main(int argc, char *argv[], const char *db, const bool *changed);
 int doctor_status_main(int argc, char *argv[], const char *db);
 int doctor_ping_main(int argc, char *argv[], const char *db);
+int doctor_qemu_main(int argc, char *argv[]);
 int doctor_run(const char *command, const char *db,
                void (*check)(struct doctor *, void *aux), void *aux);
 

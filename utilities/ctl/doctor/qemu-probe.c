@@ -218,12 +218,13 @@ start_qemu(struct run *run, const char *program)
                              "{\"type\":\"unix\",\"path\":\"%s\"}}",
                              run->address.sun_path);
 
-    /* TCG needs executable memory, which SELinux may deny. */
+    /* TCG needs executable memory, which SELinux and the agent's unit deny.
+     * qtest needs nothing, but a QEMU may lack it. */
     bool has_kvm = !access("/dev/kvm", R_OK | W_OK);
     const char *argv[] = {
         program, "-S", "-nodefaults", "-no-user-config", "-display", "none",
-        "-qmp", "stdio", "-accel", has_kvm ? "kvm" : "tcg",
-        "-accel", has_kvm ? "tcg" : "kvm",
+        "-qmp", "stdio", "-accel", "qtest",
+        "-accel", has_kvm ? "kvm" : "tcg", "-accel", has_kvm ? "tcg" : "kvm",
         has_function ? "-device" : "-machine", has_function ? device : "none",
         NULL,
     };
@@ -429,8 +430,9 @@ qemu_probe_run(struct qemu_probe *probe, const char *program,
         fatal_signal_add_hook(end_current_run, NULL, NULL, true);
     }
     current_run = run;
+    run->server.keeps_blocker = machine == QEMU_PROBE_PLAIN_VFIO_USER;
 
-    int error = machine == QEMU_PROBE_VFIO_USER ? listen_for_qemu(run) : 0;
+    int error = machine != QEMU_PROBE_EMPTY ? listen_for_qemu(run) : 0;
     if (error) {
         probe->error = xasprintf("no socket can be made in /tmp: %s",
                                  ovs_strerror(error));

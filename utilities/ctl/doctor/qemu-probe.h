@@ -29,6 +29,7 @@ struct json;
 enum qemu_probe_machine {
     QEMU_PROBE_EMPTY,           /* No board and no device. */
     QEMU_PROBE_VFIO_USER,       /* The default board, and a vfio-user-pci. */
+    QEMU_PROBE_PLAIN_VFIO_USER, /* The same, without x-own-migration. */
 };
 
 struct qemu_probe {

@@ -19,6 +19,7 @@
 #include "agent/cluster/unused-rows.h"
 #include "agent/cluster/witness.h"
 #include "agent/config/host-config.h"
+#include "agent/config/installed-qemu.h"
 #include "agent/port/port.h"
 #include "agent/uplink/roce-uplinks.h"
 #include "agent/uplink/uplinks.h"
@@ -252,6 +253,11 @@ sync_host(const struct rows *rows, const struct host_config *hc,
     pvrec_host_set_instance(row, instance);
     pvrec_host_set_version(row, PVRDMA_AGENT_VERSION);
     pvrec_host_set_features(row, &features);
+    if (installed_qemu_get() != HOST_QEMU_UNTRIED
+        && ovsdb_idl_server_has_column(rows->idl,
+                                       &pvrec_host_col_qemu_blocks)) {
+        pvrec_host_set_qemu_blocks(row, installed_qemu_blocks());
+    }
     smap_destroy(&features);
 }
 
@@ -537,6 +543,9 @@ set_binding(const struct rows *rows, const struct pvrec_port_binding *row,
     pvrec_port_binding_set_options(row, &options);
     set_health(rows, row, port);
     set_separation(rows, row, port);
+    if (ovsdb_idl_server_has_column(rows->idl, &pvrec_port_binding_col_qemu)) {
+        pvrec_port_binding_set_qemu(row, port->stuck.shown);
+    }
     smap_destroy(&options);
 }
 

@@ -198,6 +198,13 @@ cluster_port_changed(const char *name)
     ports_changed = true;
 }
 
+/* Has this host's own row written anew. */
+void
+cluster_host_changed(void)
+{
+    ports_changed = true;
+}
+
 static void
 drop_idl(void)
 {

@@ -55,6 +55,7 @@ void cluster_reconnect(void);
 void cluster_wait(void);
 void cluster_ports_changed(const struct scope *);
 void cluster_port_changed(const char *name);
+void cluster_host_changed(void);
 void cluster_withdraw(void);
 void cluster_destroy(void);
 

@@ -268,10 +268,10 @@ static enum port_vm_answer
 check(struct session *s, const struct port_msg_vm_leave *msg,
       struct ds *detail)
 {
-    enum port_vm_answer answer = msg->step == PORT_VM_RELOAD
-                                 ? PORT_VM_AGREED
-                                 : mobility_prepare_save(s->port, msg->image,
-                                                         detail);
+    enum port_vm_answer answer
+        = msg->step == PORT_VM_RELOAD ? PORT_VM_AGREED
+          : stuck_vms_refuse_migration(s->port, detail) ? PORT_VM_NO_RETURN
+          : mobility_prepare_save(s->port, msg->image, detail);
 
     return answer ? answer : check_session(s, detail);
 }
@@ -415,6 +415,7 @@ log_refusal(struct session *s, const struct port_msg_vm_leave *msg,
     if (vm->logged == hash
         || (msg->error != PORT_VM_PEER_AWAY
             && msg->error != PORT_VM_OTHER_TERMS
+            && msg->error != PORT_VM_NO_RETURN
             && now - vm->refused_since < PASSING_MS)) {
         return;
     }

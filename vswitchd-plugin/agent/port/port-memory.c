@@ -30,6 +30,7 @@ VLOG_DEFINE_THIS_MODULE(pvrdma_port_memory);
 #define ID "id"
 #define IMAGE "image"
 #define KEPT_PEERS "kept_peers"
+#define QEMU "qemu"
 #define REFUSED "refused"
 #define SURVEYING "surveying"
 #define TURN "turn"
@@ -87,6 +88,7 @@ port_memory_load(const char *port, struct port_memory *memory)
         const struct json *vm = shash_find_data(json_object(json), VM);
         memory->for_vm = vm && vm->type == JSON_TRUE;
         memory->refused = refused && refused->type == JSON_TRUE;
+        memory->qemu = qemu_verdict_from_string(get_string(json, QEMU));
         memory->turn = get_number(json, TURN);
         memory->image = get_number(json, IMAGE);
         memory->id = get_number(json, ID);
@@ -144,7 +146,7 @@ port_memory_save(const char *port, const struct port_memory *memory)
 
     if (memory->refused || memory->for_vm || memory->companion
         || memory->turn || memory->image || memory->id || memory->host_nqns
-        || memory->is_surveying || memory->kept_peers) {
+        || memory->is_surveying || memory->kept_peers || memory->qemu) {
         struct json *json = json_object_create();
         json_object_put(json, VERSION_KEY,
                         json_integer_create(PORT_MEMORY_VERSION));
@@ -165,6 +167,10 @@ port_memory_save(const char *port, const struct port_memory *memory)
         }
         if (memory->kept_peers) {
             json_object_put_string(json, KEPT_PEERS, memory->kept_peers);
+        }
+        if (memory->qemu) {
+            json_object_put_string(json, QEMU,
+                                   qemu_verdict_format(memory->qemu));
         }
         if (memory->refused) {
             json_object_put(json, REFUSED, json_boolean_create(true));

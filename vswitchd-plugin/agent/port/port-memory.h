@@ -15,6 +15,7 @@
  *     {"version": 2, "companion": "tap1", "companion_mac": "02:...",
  *      "refused": true, "vm": true, "turn": 3, "image": 4711, "id": 17,
  *      "former_id": 5, "surveying": true, "kept_peers": "vm2,::ffff:10.0.0.9",
+ *      "qemu": "blocked",
  *      "host_nqns": "nqn.2027-01.example:a,nqn.2027-01.example:b"}
  *
  * Each member is optional.  Releases up to 0.9.0 wrote no "version", which
@@ -27,6 +28,7 @@
 
 #include <stdbool.h>
 
+#include "common/qemu-verdict.h"
 #include "packets.h"
 
 struct sset;
@@ -36,6 +38,7 @@ struct sset;
 struct port_memory {
     bool refused;               /* Another port was left one of its GIDs. */
     bool for_vm;                /* It has, or last had, a trusted VM. */
+    enum vm_qemu qemu;          /* Of that VM. */
     uint64_t turn, image;       /* As in agent/cluster/ownership.h. */
     uint64_t id, former_id;     /* The last two that a VM was told. */
     char *host_nqns;            /* Owned; as in struct port. */

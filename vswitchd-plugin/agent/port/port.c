@@ -84,6 +84,7 @@ port_create(const char *name, uint32_t first_qpn)
     free(bad_name);
     port->refused = memory.refused;
     port->for_vm = memory.for_vm;
+    port->stuck.qemu = memory.qemu;
     port->told_id = memory.id;
     port->former_id = memory.former_id;
     port->host_nqns = memory.host_nqns;
@@ -127,6 +128,7 @@ port_remember(struct port *port)
     port->forgetful = port_memory_save(port->name, &(struct port_memory) {
         .refused = port->refused,
         .for_vm = port->for_vm,
+        .qemu = port->stuck.qemu,
         .turn = port->mobility.turn.number,
         .image = port->mobility.turn.image,
         .id = port->told_id,

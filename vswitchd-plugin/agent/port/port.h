@@ -34,6 +34,7 @@
 #include "agent/port/roce-port.h"
 #include "agent/port/separation.h"
 #include "agent/port/staleness.h"
+#include "agent/port/stuck-vms.h"
 #include "agent/util/events.h"
 #include "agent/util/ticket.h"
 #include "common/port-options.h"
@@ -119,6 +120,7 @@ struct port {
     bool denied;                /* The cluster says that it may not be so. */
     struct mobility mobility;
     struct staleness staleness;
+    struct stuck_vm stuck;
     char *companion;            /* Its name, or NULL. */
     bool has_companion_mac;     /* As in struct port_config, or before. */
     struct eth_addr companion_mac;

@@ -158,19 +158,35 @@ run_port_changes(struct unixctl_conn *conn, int argc, const char *argv[],
 }
 
 static void
-run_allow_stale(struct unixctl_conn *conn, int argc OVS_UNUSED,
-                const char *argv[], void *aux OVS_UNUSED)
+reply_outcome(struct unixctl_conn *conn, char *error)
 {
-    const struct port *port = NULL;
-    char *error = registry_find(argv[1], &port);
-
-    error = error ? error : vm_session_allow_stale(port);
     if (error) {
         unixctl_command_reply_error(conn, error);
     } else {
         appctl_reply(conn, NULL);
     }
     free(error);
+}
+
+static void
+run_allow_stale(struct unixctl_conn *conn, int argc OVS_UNUSED,
+                const char *argv[], void *aux OVS_UNUSED)
+{
+    const struct port *port = NULL;
+    char *error = registry_find(argv[1], &port);
+
+    reply_outcome(conn, error ? error : vm_session_allow_stale(port));
+}
+
+static void
+run_allow_stuck(struct unixctl_conn *conn, int argc OVS_UNUSED,
+                const char *argv[], void *aux OVS_UNUSED)
+{
+    const struct port *port = NULL;
+    char *error = registry_find(argv[1], &port);
+
+    reply_outcome(conn,
+                  error ? error : stuck_vms_allow(registry_lookup(argv[1])));
 }
 
 /* Registers the commands, which tell of what 'view_' saw. */
@@ -187,6 +203,7 @@ commands_init(const struct ovs_view *view_)
     appctl_register("pvrdma/port-changes", "[TOKEN]", 0, 1, run_port_changes,
                     NULL);
     appctl_register("pvrdma/allow-stale", NULL, 1, 1, run_allow_stale, NULL);
+    appctl_register("pvrdma/allow-stuck", NULL, 1, 1, run_allow_stuck, NULL);
     health_init();
     metrics_init(view);
     qp_ids_init();

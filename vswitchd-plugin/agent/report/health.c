@@ -12,6 +12,7 @@
 #include "agent/channel/uplink-proof.h"
 #include "agent/cluster/cluster.h"
 #include "agent/cluster/remote-hosts.h"
+#include "agent/config/installed-qemu.h"
 #include "agent/peer/sources.h"
 #include "agent/port/port.h"
 #include "agent/port/registry.h"
@@ -87,6 +88,25 @@ put_copying(struct json *copying, const struct port *port)
 }
 
 static void
+put_qemu(struct json *json)
+{
+    struct json *stuck = json_object_create();
+    const struct port *port = NULL;
+    size_t n_migratable = 0;
+
+    REGISTRY_FOR_EACH_PORT (port) {
+        n_migratable += port->mobility.turn.number != 0;
+        if (port->stuck.shown) {
+            json_object_put_string(stuck, port->name, port->stuck.shown);
+        }
+    }
+    put_int(json, "migratable_ports", n_migratable);
+    json_object_put(json, "qemu_blocks",
+                    json_boolean_create(installed_qemu_blocks()));
+    json_object_put(json, "stuck_vms", stuck);
+}
+
+static void
 run_health(struct unixctl_conn *conn, int argc OVS_UNUSED,
            const char *argv[] OVS_UNUSED, void *aux OVS_UNUSED)
 {
@@ -143,6 +163,7 @@ run_health(struct unixctl_conn *conn, int argc OVS_UNUSED,
     json_object_put(json, "copying", copying);
     json_object_put(json, "uplink_peers", uplink_proof_report());
     put_descriptors(json);
+    put_qemu(json);
 
     char *text = json_to_string(json, JSSF_SORT);
     appctl_reply(conn, text);

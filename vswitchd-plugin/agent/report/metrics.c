@@ -133,6 +133,8 @@
            "Crashes of the VM's device.")                                   \
     METRIC(STALE, "port_stale",                                             \
            "1 if the VM is refused its arrays for a state that ran before.") \
+    METRIC(STUCK, "port_stuck",                                             \
+           "1 if the VM's QEMU blocks migration, or may do so.")            \
     METRIC(CPU_WAIT, "port_cpu_wait_seconds_total",                         \
            "Time in which a thread waited for a processor.")                \
     METRIC(NVME_UP, "nvme_path_up",                                         \
@@ -408,6 +410,9 @@ put_gateway(struct page *page, const struct port *port)
         put(page, M_GATEWAY_FAILURES, n_failures);
         put(page, M_CRASHES, port->n_crashes);
         put(page, M_STALE, port->staleness.refusal != NULL);
+    }
+    if (port->path.for_vm || port->n_vms) {
+        put(page, M_STUCK, port->stuck.shown != NULL);
     }
 }
 

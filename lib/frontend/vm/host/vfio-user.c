@@ -84,7 +84,7 @@ handle_version(struct vfu_server *server, struct call *call)
     version.minor = 0;
     put(call, &version, sizeof version);
     put(call, capabilities, strlen(capabilities));
-    if (is_proposed(call, VFU_OWN_MIGRATION)) {
+    if (!server->keeps_blocker && is_proposed(call, VFU_OWN_MIGRATION)) {
         put(call, own_migration, strlen(own_migration));
     }
     put(call, "}}", sizeof "}}");

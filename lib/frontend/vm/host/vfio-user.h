@@ -78,6 +78,7 @@ struct vfu_server {
     void *aux;
     struct vfu_region regions[VFIO_PCI_NUM_REGIONS];
     unsigned int n_vectors;     /* Of MSI-X. */
+    bool keeps_blocker;         /* Never repeat VFU_OWN_MIGRATION. */
 
     int fd;                     /* The connection. */
     struct vfu_stream *stream;  /* The user's memory. */

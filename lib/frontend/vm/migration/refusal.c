@@ -39,6 +39,8 @@ refusal_of_answer(int answer)
         return REFUSAL_HOST_UNFIT;
     case PORT_VM_OTHER_TERMS:
         return REFUSAL_OTHER_TERMS;
+    case PORT_VM_NO_RETURN:
+        return REFUSAL_NO_RETURN;
     default:
         return REFUSAL_NEW_AGENT;
     }
@@ -50,7 +52,8 @@ refusal_has_detail(enum refusal refusal)
 {
     return refusal == REFUSAL_QP_BUSY || refusal == REFUSAL_PEER_AWAY
            || refusal == REFUSAL_PORT_IN_USE || refusal == REFUSAL_OLD_HOST
-           || refusal == REFUSAL_HOST_UNFIT || refusal == REFUSAL_OTHER_TERMS;
+           || refusal == REFUSAL_HOST_UNFIT || refusal == REFUSAL_OTHER_TERMS
+           || refusal == REFUSAL_NO_RETURN;
 }
 
 static const char *const explanations[N_VM_REFUSALS] = {
@@ -93,6 +96,7 @@ static const char *const explanations[N_VM_REFUSALS] = {
     [REFUSAL_OTHER_TERMS] =
         "it would lose a setting of its port; make that on all of the port's "
         "hosts, or with \"pvrdma-ctl port-set\" (howto/upgrading)",
+    [REFUSAL_NO_RETURN] = "it could not leave its destination again",
     [REFUSAL_PENDING] = "the agent has yet to answer; wait",
     [REFUSAL_MIGRATING] = "the VM is being migrated; reload after that",
     [REFUSAL_NO_DRIVER] =

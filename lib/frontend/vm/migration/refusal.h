@@ -31,6 +31,7 @@ enum refusal {
     REFUSAL_OLD_HOST,
     REFUSAL_HOST_UNFIT,
     REFUSAL_OTHER_TERMS,
+    REFUSAL_NO_RETURN,
 
     /* The state of the life cycle. */
     REFUSAL_MIGRATING,
