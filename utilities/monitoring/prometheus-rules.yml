@@ -158,9 +158,8 @@ groups:
     annotations:
       summary: A VM's QEMU blocks its migration and saving, or may do so.
       description: >-
-        Install a QEMU up to 11.1.4 on its host, and put that package on hold.
-        Then shut the VM down and start it again.  "pvrdma-ctl status" tells
-        which steps are left.
+        Run "pvrdma-ctl qemu-build" on its host.  Then shut the VM down and
+        start it again.  "pvrdma-ctl status" tells which steps are left.
   - alert: PvrdmaDeviceCrashed
     expr: >-
       increase(pvrdma_port_device_crashes_total[10m]) > 0 or

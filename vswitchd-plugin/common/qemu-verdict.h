@@ -17,8 +17,7 @@
  *
  * Thread-safety: no state. */
 
-#define QEMU_REMEDY \
-    "install a QEMU up to 11.1.4 on that host, and put its package on hold"
+#define QEMU_REMEDY "run \"pvrdma-ctl qemu-build\" on that host"
 
 /* What the installed QEMU does with a vfio-user device.  All but the last are
  * the exit statuses of "pvrdma-ctl qemu-check". */
