@@ -16,7 +16,8 @@ Name:           ovs-pvrdma
 Version:        0.10.0
 Release:        1%{?dist}
 Summary:        Para-virtual RDMA for Open vSwitch
-License:        Apache-2.0
+# The patches for QEMU are under its licence.
+License:        Apache-2.0 AND GPL-2.0-or-later
 Source0:        %{name}-%{version}.tar.gz
 Source1:        https://www.openvswitch.org/releases/openvswitch-%{ovs_version}.tar.gz
 
