@@ -50,6 +50,7 @@ EXTRA_DIST += \
 	Documentation/howto/kubernetes.rst \
 	Documentation/howto/maintenance.rst \
 	Documentation/howto/migration.rst \
+	Documentation/howto/qemu.rst \
 	Documentation/howto/monitoring.rst \
 	Documentation/howto/mpi.rst \
 	Documentation/howto/native.rst \

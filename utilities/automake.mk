@@ -212,6 +212,7 @@ utilities_pvrdma_ctl_SOURCES = \
 	utilities/ctl/doctor/doctor-pods.c \
 	utilities/ctl/doctor/doctor-ports.c \
 	utilities/ctl/doctor/doctor-qemu.c \
+	utilities/ctl/doctor/doctor-rebuild.c \
 	utilities/ctl/doctor/doctor-report.c \
 	utilities/ctl/doctor/doctor-roce.c \
 	utilities/ctl/doctor/doctor-selinux.c \
@@ -485,6 +486,27 @@ $(attach_launchers): utilities/ctl/attach/launcher.in Makefile
 	$(AM_V_GEN)$(PV_SUBST_SCRIPT)
 $(attach_SCRIPTS): utilities/ctl/attach/qemu-hook.in Makefile
 	$(AM_V_GEN)$(PV_SUBST_SCRIPT)
+
+# qemu-build.
+qemudir = $(pkgdatadir)/qemu
+dist_qemu_DATA = \
+	utilities/ctl/qemu/__init__.py \
+	utilities/ctl/qemu/build.py \
+	utilities/ctl/qemu/command.py \
+	utilities/ctl/qemu/host.py
+qemudebiandir = $(qemudir)/debian
+dist_qemudebian_DATA = \
+	utilities/ctl/qemu/debian/control
+dist_qemudebian_SCRIPTS = \
+	utilities/ctl/qemu/debian/postrm \
+	utilities/ctl/qemu/debian/preinst
+qemupatchesdir = $(qemudir)/patches
+dist_qemupatches_DATA = \
+	utilities/ctl/qemu/patches/0001-pba-region.patch \
+	utilities/ctl/qemu/patches/0002-closed-socket.patch \
+	utilities/ctl/qemu/patches/0003-dma-map.patch \
+	utilities/ctl/qemu/patches/0004-own-migration.patch \
+	utilities/ctl/qemu/patches/series
 
 # bash looks for a command's completion under the command's name.
 bashcompletiondir = $(datadir)/bash-completion/completions

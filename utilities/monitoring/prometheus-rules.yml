@@ -54,6 +54,12 @@ groups:
     annotations:
       summary: A certificate expires within 14 days.
       description: See "Keys" in Documentation/howto/cluster.rst.
+  - alert: PvrdmaQemuRebuildDue
+    expr: pvrdma_qemu_rebuild_due == 1
+    labels: {severity: warning}
+    annotations:
+      summary: The patched QEMU is out of date, and may lack security updates.
+      description: Run "pvrdma-ctl qemu-build".
   - alert: PvrdmaPeerUnreachable
     expr: pvrdma_peer_unreachable == 1 unless pvrdma_peer_drained == 1
     for: 2m

@@ -26,6 +26,7 @@ FAULTS = {
     'DatabaseRefusesWrites': ('database_refuses_writes', '1x20'),
     'DatabaseFileDamaged': ('database_file_damaged', '1x20'),
     'CertificateExpires': ('certificate_expiry_seconds', '1000000x20'),
+    'QemuRebuildDue': ('qemu_rebuild_due', '1x20'),
     'PeerUnreachable': ('peer_unreachable', '1x20'),
     'DefinitionNotInForce': ('definition_failed', '1x20'),
     'PortDown': ('port_up', '0x20'),

@@ -7,12 +7,17 @@
 
 #include <errno.h>
 #include <limits.h>
+#include <spawn.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 #include "base/installed.h"
 #include "ctl/base/pvctl-options.h"
+#include "openvswitch/dynamic-string.h"
+#include "socket-util.h"
 #include "svec.h"
 #include "util.h"
 
@@ -27,6 +32,8 @@ refuse_company(struct ctl_context *ctx)
 
 const struct ctl_command_syntax attach_commands[] = {
     { "bundle", 1, 1, "FILE", refuse_company, NULL, NULL, "", RO },
+    { "qemu-build", 0, 0, "", refuse_company, NULL, NULL,
+      "--output=,--patches=,--ccache=", RO },
     { "vm-attach", 0, INT_MAX, "SWITCH DOMAIN [SETTING]...", refuse_company,
       NULL, NULL, "--connect=,--port=,--slot=,--host=", RW },
     { "vm-detach", 0, INT_MAX, "[SWITCH] DOMAIN", refuse_company, NULL, NULL,
@@ -36,7 +43,7 @@ const struct ctl_command_syntax attach_commands[] = {
 
 /* Returns PROGRAM's path: beside this program in a build tree, otherwise where
  * it is installed, also if the installed tree was moved to another root. */
-char *
+static char *
 attach_find_program(void)
 {
     char *path = installed_find(PROGRAM, PVRDMA_BINDIR,
@@ -46,6 +53,55 @@ attach_find_program(void)
         out_of_memory();
     }
     return path;
+}
+
+/* Starts PROGRAM with 'fd' as its output.  Returns its pid, or 0. */
+static pid_t
+start_question(const char *question, int fd, int timeout_ms)
+{
+    char *argv[] = { attach_find_program(), CONST_CAST(char *, question),
+                     xasprintf("%.3f", timeout_ms / 1000.0), NULL };
+    posix_spawn_file_actions_t actions;
+    pid_t pid = 0;
+
+    if (posix_spawn_file_actions_init(&actions)
+        || posix_spawn_file_actions_adddup2(&actions, fd, STDOUT_FILENO)) {
+        out_of_memory();
+    }
+
+    int error = posix_spawn(&pid, argv[0], &actions, NULL, argv, environ);
+    posix_spawn_file_actions_destroy(&actions);
+    free(argv[0]);
+    free(argv[2]);
+    return error ? 0 : pid;
+}
+
+/* Runs PROGRAM's command 'question', which keeps 'timeout_ms' itself, and adds
+ * its output to 'lines'.  Returns its exit status, or -1 if it has none. */
+int
+attach_ask(const char *question, int timeout_ms, struct svec *lines)
+{
+    struct ds line = DS_EMPTY_INITIALIZER;
+    int status = 0;
+    int fds[2];
+
+    xpipe(fds);
+
+    pid_t pid = start_question(question, fds[1], timeout_ms);
+    FILE *output = fdopen(fds[0], "r");
+    if (!output) {
+        out_of_memory();
+    }
+    close(fds[1]);
+    while (!ds_get_line(&line, output)) {
+        svec_add(lines, ds_cstr(&line));
+    }
+    fclose(output);
+    ds_destroy(&line);
+    if (!pid || TEMP_FAILURE_RETRY(waitpid(pid, &status, 0)) < 0) {
+        return -1;
+    }
+    return WIFEXITED(status) ? WEXITSTATUS(status) : -1;
 }
 
 /* Becomes PROGRAM if 'argv[command]' is one of attach_commands[].  'argv' is

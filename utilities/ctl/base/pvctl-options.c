@@ -47,6 +47,7 @@ At a glance:\n\
   show                        print switches, ports and hosts\n\
   graph                       print a graph in the language of Graphviz\n\
   bundle FILE                 collect reports and logs for a bug report\n\
+  qemu-build                  install a patched QEMU, or rebuild it\n\
   doctor [--qemu=PROGRAM] [PORT]\n\
                               check what this host's ports need\n\
   qemu-check [PROGRAM]        try whether a QEMU blocks migration\n\

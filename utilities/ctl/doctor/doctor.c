@@ -225,6 +225,7 @@ check_host(struct doctor *doctor, struct probe probes[N_LOCAL_PROBES])
     }
     doctor_check_admin_policies(doctor);
     doctor_check_selinux(doctor);
+    doctor_check_rebuild(doctor);
     doctor_check_domains(doctor);
     doctor_check_qemu(doctor);
 }

@@ -143,6 +143,7 @@ void doctor_check_limits(struct doctor *);
 void doctor_check_shared_ram(struct doctor *);
 void doctor_check_admin_policies(struct doctor *);
 void doctor_check_selinux(struct doctor *);
+void doctor_check_rebuild(struct doctor *);
 void doctor_check_domains(struct doctor *);
 void doctor_check_qemu(struct doctor *);
 
