@@ -8,6 +8,7 @@ import contextlib
 import shutil
 from pathlib import Path
 
+import built_qemu
 import libvirt_lab
 import qemu_blocker
 import roots
@@ -95,11 +96,15 @@ class Host(libvirt_lab.Host):
         self.machine.kill_qemu()
 
 
-def make_root(bed, folder, *installations):
-    """The packages are in /opt, and not installed."""
-    root = roots.make(bed.directory / folder, image.QEMU_SUITES,
+def make_stock_root(path, *installations):
+    return roots.make(path, image.QEMU_SUITES,
                       f'-t {image.QEMU_SUITES[-1]} qemu-system-x86', PACKAGES,
                       *installations)
+
+
+def make_root(bed, folder, *installations):
+    """The packages are in /opt, and not installed."""
+    root = make_stock_root(bed.directory / folder, *installations)
     guests = libvirt_lab.guests_image()
     for file in guests.kernel, guests.initramfs:
         image.install(file, root.path / IMAGES / file.name)
@@ -116,6 +121,9 @@ def make_root(bed, folder, *installations):
         root.sh(f'mv {libvirt_lab.QEMU} /usr/bin/qemu-x86_64')
         root.write(libvirt_lab.QEMU[1:],
                    qemu_blocker.wrap(['/usr/bin/qemu-x86_64']))
+    elif entry := built_qemu.find(root.path):
+        shutil.copy(entry / built_qemu.PACKAGE, root.path / 'srv')
+        root.install(f'/srv/{built_qemu.PACKAGE}')
     return root
 
 

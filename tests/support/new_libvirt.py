@@ -2,6 +2,7 @@
 # Copyright (c) 2026 The ovs-pvrdma authors.
 """Debian 12's libvirt cannot migrate a VM of the QEMU that the guests need.
 So the one from that QEMU's suite is laid over /usr, in a mount namespace."""
+import built_qemu
 import qemu_blocker
 from machines import cache, image, step
 
@@ -23,18 +24,23 @@ def find():
     return cache.entry('libvirt', (image.QEMU_SUITES, PACKAGES), fetch)
 
 
-def mounts():
-    """Returns the lines of shell that lay it over /usr."""
-    lines = (f'mount -t overlay -o "lowerdir={find()}/usr:/usr" none /usr\n'
-             f'mount --bind "{find()}/{image.LIBRARIES}/qemu" '
+def mounts(tree=None):
+    """Returns the lines of shell that lay it, or else 'tree', over /usr."""
+    root = tree or find()
+    lines = (f'mount -t overlay -o "lowerdir={root}/usr:/usr" none /usr\n'
+             f'mount --bind "{root}/{image.LIBRARIES}/qemu" '
              f'/{image.LIBRARIES}/qemu\n')
+    if tree:
+        return lines
     if qemu_blocker.IS_WANTED:
-        stand_in = qemu_blocker.make_stand_in([f'{find()}{QEMU}'])
+        stand_in = qemu_blocker.make_stand_in([f'{root}{QEMU}'])
         lines += f'mount --bind "{stand_in}" {QEMU}\n'
+    elif entry := built_qemu.find(root):
+        lines += f'mount --bind "{entry}{QEMU}" {QEMU}\n'
     return lines
 
 
-def drivers():
+def drivers(tree=None):
     """Returns the variable that keeps libvirtd from this machine's drivers."""
-    return (f'LIBVIRT_DRIVER_DIR={find()}/{image.LIBRARIES}'
+    return (f'LIBVIRT_DRIVER_DIR={tree or find()}/{image.LIBRARIES}'
             '/libvirt/connection-driver')

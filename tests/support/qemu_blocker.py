@@ -4,6 +4,7 @@
 
 A case whose migration QEMU refuses is skipped only if the doctor finds such a
 blocker in that QEMU.  With PVRDMA_TEST_BLOCKER=yes all suites get a stand-in.
+built_qemu.py has the QEMU that lifts the blocker.
 """
 import json
 import os
@@ -11,15 +12,16 @@ import shlex
 import tempfile
 from pathlib import Path
 
+import built_qemu
 from machines import cache, image, output
 from stages import BLOCKED
 
-VARIABLE = 'PVRDMA_TEST_BLOCKER'
+VARIABLE = built_qemu.VARIABLE
 IS_WANTED = os.environ.get(VARIABLE) == 'yes'
 PROGRAM = 'qemu-system-x86_64'
 DOCTOR = 'pvrdma-ctl -t 240 doctor --format=json --qemu=%s 2>/dev/null || :'
 
-# No released QEMU has the blocker, so this device stands in for it.
+# This device stands in for the blocker, without a build of QEMU.
 DEVICE = ['-object', 'memory-backend-memfd,id=blocker,size=4096,share=on',
           '-device', 'ivshmem-plain,memdev=blocker,master=off']
 
@@ -37,18 +39,25 @@ def install(path, script):
     return path
 
 
-def make_stand_in(qemu):
+def make_stand_in(qemu, more=DEVICE):
     """The cache is visible in booted hosts too."""
-    script = wrap(qemu)
+    script = wrap(qemu, more)
     return cache.entry('blocker', script, lambda target, _: install(
         target / PROGRAM, script)) / PROGRAM
 
 
 def put_in_path_if_wanted():
     """A suite starts once more in its sandbox, with the same PATH."""
-    if IS_WANTED and f'{cache.directory()}/blocker-' not in os.environ['PATH']:
-        os.environ['PATH'] = (f'{make_stand_in(image.find_qemu()).parent}:'
-                              + os.environ['PATH'])
+    if f'{cache.directory()}/blocker-' in os.environ['PATH']:
+        return
+    if IS_WANTED:
+        program = make_stand_in(image.find_qemu())
+    elif built_qemu.exists() and (
+            entry := built_qemu.find(image.fetched_tree())):
+        program = make_stand_in(built_qemu.command(entry), [])
+    else:
+        return
+    os.environ['PATH'] = f'{program.parent}:{os.environ["PATH"]}'
 
 
 def ask_doctor(build, qemu):

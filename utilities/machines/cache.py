@@ -29,12 +29,17 @@ def directory() -> Path:
     return Path(base).absolute() / 'ovs-pvrdma' / 'vms'
 
 
+def locate(name: str, recipe: object) -> Path:
+    """Returns where entry() has that entry, if it has been made."""
+    key = hashlib.sha256(repr(recipe).encode()).hexdigest()[:8]
+    return directory() / f'{name}-{key}'
+
+
 def entry(name: str, recipe: object,
           make: Callable[[Path, Path], None]) -> Path:
     """Returns the entry 'name' for 'recipe', which stands for all that its
     content depends on.  If there is none, make(target, scratch) fills it."""
-    key = hashlib.sha256(repr(recipe).encode()).hexdigest()[:8]
-    path = directory() / f'{name}-{key}'
+    path = locate(name, recipe)
     if path.exists():
         return path
     try:

@@ -99,9 +99,13 @@ def is_new_enough(qemu: Sequence[str]) -> bool:
     return match is not None and (int(match[1]), int(match[2])) >= QEMU_OLDEST
 
 
-def fetched_qemu() -> list[str]:
-    """That QEMU is of a newer Debian, and runs on the libraries beside it."""
-    root = cache.entry('qemu', QEMU_SUITES, fetch_qemu)
+def fetched_tree() -> Path:
+    return cache.entry('qemu', QEMU_SUITES, fetch_qemu)
+
+
+def run_in(root: Path, program: Path) -> list[str]:
+    """Returns the command for a QEMU of a newer Debian, which runs on the
+    libraries, modules and firmware in 'root'."""
     libraries = root / LIBRARIES
 
     # A module that the cache lacks would come from this machine's own QEMU.
@@ -109,11 +113,15 @@ def fetched_qemu() -> list[str]:
     # all paths that are compiled in.
     with contextlib.suppress(FileExistsError):
         (libraries / 'qemu-bundle').symlink_to('../../..')
-    qemu = ['env', f'QEMU_MODULE_DIR={libraries}/qemu',
+    return ['env', f'QEMU_MODULE_DIR={libraries}/qemu',
             f'{libraries}/ld-linux-x86-64.so.2',
-            '--library-path', str(libraries),
-            f'{root}/usr/bin/qemu-system-x86_64',
+            '--library-path', str(libraries), str(program),
             '-L', f'{root}/usr/share/qemu', '-L', f'{root}/usr/share/seabios']
+
+
+def fetched_qemu() -> list[str]:
+    root = fetched_tree()
+    qemu = run_in(root, root / 'usr/bin/qemu-system-x86_64')
     if not is_new_enough(qemu):
         raise Unavailable(f'{root}: this QEMU does not run or is older than '
                           '10.1; remove the directory to fetch another')
