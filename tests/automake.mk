@@ -76,10 +76,12 @@ TESTSUITE_AT = \
 	tests/testsuite.at
 TESTSUITE_HELPERS = \
 	tests/support/archives.py \
+	tests/support/built_qemu.py \
 	tests/support/commands.py \
 	tests/support/network_policies.py \
 	tests/support/network_rules.py \
 	tests/support/proxmox_args.py \
+	tests/support/qemu-blocker.patch \
 	tests/support/qemu_blocker.py \
 	tests/support/database.sh \
 	tests/support/esp-count.py \
@@ -366,6 +368,13 @@ GUESTS = \
 	tests/support/libvirt_lab.py \
 	tests/support/new_libvirt.py \
 	tests/kvm/run \
+	tests/qemu/aborts.py \
+	tests/qemu/build \
+	tests/qemu/due \
+	tests/qemu/journeys.py \
+	tests/qemu/package \
+	tests/qemu/patched_host.py \
+	tests/qemu/run \
 	tests/pods/bed.py \
 	tests/pods/containers.py \
 	tests/pods/manual.py \
