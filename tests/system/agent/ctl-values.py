@@ -182,6 +182,7 @@ def every_command():
               'ping', 'top',                # See vm-gateway-alerts.py.
               'allow-stale',                # See vm-gateway-stale.py.
               'allow-stuck', 'qemu-check',  # See vm-stuck.py.
+              'qemu-build',                 # See tests/qemu.
               'host-ok-to-stop',            # See vm-gateway-fabrics.py.
               'vm-attach', 'vm-detach'}                 # See tests/attach.
     write_file()
