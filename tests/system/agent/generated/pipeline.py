@@ -326,10 +326,13 @@ class Way:
         self.metadata['rewritten'] = ({field: self.headers[field]},
                                       {field: before})
 
+    def count_hop(self):
+        self.headers['nw_ttl'] = max(self.headers['nw_ttl'] - 1, 0)
+
     def dec_ttl(self):
         if self.dice.fault('ttl_expires'):
             self.step(self.set('nw_ttl', 1))
-        self.headers['nw_ttl'] = max(self.headers['nw_ttl'] - 1, 0)
+        self.count_hop()
         self.metadata.pop('rewritten', None)
         self.step('dec_ttl')
 
@@ -377,8 +380,8 @@ class Way:
         if is_routed:
             self.wanted['eth_dst'] = self.receiver.mac
             self.headers.update(eth_src=self.receiver.router,
-                                eth_dst=self.receiver.mac,
-                                nw_ttl=self.headers['nw_ttl'] - 1)
+                                eth_dst=self.receiver.mac)
+            self.count_hop()
 
     def retag(self, tag):
         if self.dice.fault('wrong_tag'):
