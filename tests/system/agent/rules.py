@@ -344,6 +344,22 @@ def test_outages():
     db.expect(app1, PASSES)
 
 
+def test_late_rule():
+    """A rule for incoming packets is added while their uplink is absent."""
+    barred, allowed = Connection(db, app2), Connection(db, away)
+    assert barred.passes() and allowed.passes()
+    vsctl('del-port nic', host='h2')
+    db.expect(app2, 'the last verdict holds')
+    add_flows('h2', 'dvs0', drop(db, app2))
+    time.sleep(LONGER_THAN_A_DENIAL_S)
+    assert barred.passes() and allowed.passes()
+
+    vsctl('add-port dvs0 nic', host='h2')
+    wait_for('the end of the grace', lambda: not barred.passes(), 45)
+    db.expect(app2, DENIED, 'on host h2')
+    assert allowed.passes()
+
+
 def test_uplinks():
     """Needs a sandbox with --ethernet."""
     def join(name):
