@@ -484,14 +484,17 @@ else
 tests/conformance/%.o tests/unit/%.o: CFLAGS += -O0
 endif
 
-# For a compiler's warnings: compiles what "make fuzzers" has not, quickly.
-# fuzz-peer has the sources of the conformance programs.
-object_lists = $(filter-out am_tests_conformance_test_conformance%, \
+# What runs in clang's tree.
+sanitized-programs: fuzzers
+	$(MAKE) $(filter $(TESTS),$(check_PROGRAMS))
+
+# For a compiler's warnings: compiles what that has not, quickly.
+object_lists = $(filter-out am_tests_conformance_test_conformance_tsan%, \
 	$(filter am_%_OBJECTS,$(.VARIABLES)))
-remaining-objects: fuzzers
+remaining-objects: sanitized-programs
 	@$(MAKE) CFLAGS=-O0 $(foreach list,$(object_lists),$($(list)))
 .PHONY: check-system check-system-maybe clean-testsuite print-tests \
-	remaining-objects test-programs
+	remaining-objects sanitized-programs test-programs
 
 # In a build by clang with --enable-Werror: does it refuse locking faults?
 EXTRA_DIST += tests/unit/verbs/lock-faults.c

@@ -12,7 +12,7 @@ from .table import CI_TIERS, REST, Stage
 
 SKIPPED = 77
 CONFORMANCE = 'tests/conformance/test-conformance'
-FUZZ_S, LONG_FUZZ_S = 1, 120
+FUZZ_S = 120
 SANITIZER_OPTIONS = ('ASAN_OPTIONS=detect_leaks=1:abort_on_error=0',
                      'UBSAN_OPTIONS=print_stacktrace=1',
                      'TSAN_OPTIONS=halt_on_error=0:exitcode=66')
@@ -141,12 +141,9 @@ def run_coverage(job: Job) -> None:
 def run_fuzz(job: Job) -> None:
     for result in job.build.glob('tests/fuzz/*.trs'):
         result.unlink()
-    job.run('make', '-C', job.build, 'check-fuzz',
-            f'FUZZ_SECONDS={LONG_FUZZ_S if is_full() else FUZZ_S}')
-    if re.search('^SKIP: ', job.log.read_text(errors='replace'), re.M):
-        job.count('skip', 'fuzzers')
-    else:
-        job.count('fuzz', job.build, *job.ask_make('print-fuzzers'))
+    job.run(SOURCE / 'tests/fuzz/run', '--build', job.build,
+            f'--seconds={FUZZ_S}' if is_full() else '--check')
+    job.count('fuzz', job.build, *job.ask_make('print-fuzzers'))
 
 
 RUNNERS: dict[str, Callable[[Job], None]] = {

@@ -2,8 +2,7 @@
 # Copyright (c) 2026 The ovs-pvrdma authors.
 
 # Fuzzers, for a tree that clang builds with the sanitizers address, undefined
-# and fuzzer-no-link; "make check-fuzz" runs each FUZZ_SECONDS.
-FUZZ_SECONDS = 30
+# and fuzzer-no-link.  tests/fuzz/run runs them.
 FUZZERS = \
 	tests/fuzz/fuzz-attach \
 	tests/fuzz/fuzz-bridge \
@@ -61,17 +60,14 @@ FUZZ_VM_WRAP = -Wl,--wrap=poll,--wrap=vm_device_serve \
 if HAVE_FUZZER
 fuzzers: $(BUILT_SOURCES)
 	$(MAKE) $(FUZZERS)
-check-fuzz: fuzzers
-	$(srcdir)/tests/fuzz/run --build . --seconds $(FUZZ_SECONDS)
 else
 fuzzers:
-check-fuzz:
-	@echo "SKIP: fuzzers: not a tree of clang with" \
-		"--enable-sanitizers=address,undefined,fuzzer-no-link"; exit 77
+	@echo "The fuzzers need clang's tree, and the package" \
+		"libclang-rt-22-dev: run build-aux/build-tree clang fuzzers"; exit 1
 endif
 print-fuzzers:
 	@echo $(FUZZERS)
-.PHONY: check-fuzz fuzzers print-fuzzers
+.PHONY: fuzzers print-fuzzers
 
 tests_fuzz_fuzz_attach_CPPFLAGS = $(FUZZ_CORE_INCLUDES)
 tests_fuzz_fuzz_attach_LDFLAGS = $(FUZZER_LINK)
@@ -146,9 +142,7 @@ tests_fuzz_fuzz_nic_LDADD = libpvrdma-base.la
 tests_fuzz_fuzz_nic_SOURCES = lib/frontend/vm/net/nic.c tests/fuzz/fuzz.h \
 	tests/fuzz/fuzz-nic.c
 
-# The whole harness of the conformance suite, but for its main().
-tests_fuzz_fuzz_peer_CPPFLAGS = $(FUZZ_CORE_INCLUDES) -Dmain=conformance_main
-tests_fuzz_fuzz_peer_CFLAGS = $(AM_CFLAGS) -Wno-missing-prototypes
+# It shares the objects of the conformance suite.
 tests_fuzz_fuzz_peer_LDFLAGS = $(FUZZER_LINK) $(CONFORMANCE_WRAP)
 tests_fuzz_fuzz_peer_LDADD = $(CONFORMANCE_LDADD)
 tests_fuzz_fuzz_peer_SOURCES = $(CONFORMANCE_SOURCES) tests/fuzz/fuzz.h \

@@ -176,6 +176,10 @@ tests_unit_test_old_glibc_SOURCES = tests/unit/frontend/test-old-glibc.c
 EXTRA_LTLIBRARIES = tests/unit/libibverbs.la
 tests_unit_libibverbs_la_CPPFLAGS = $(FE_CPPFLAGS)
 tests_unit_libibverbs_la_CFLAGS = $(AM_CFLAGS) -fvisibility=hidden
+if HAVE_FUZZER
+# Its functions have no true prototypes, and clang would check the calls.
+tests_unit_libibverbs_la_CFLAGS += -fno-sanitize=function
+endif
 tests_unit_libibverbs_la_SOURCES = tests/unit/frontend/test-frontend-fake.c
 tests_unit_libibverbs_la_LDFLAGS = $(AM_LDFLAGS) \
 	-version-info 1:0:0 -shared -rpath /nowhere \

@@ -603,7 +603,8 @@ run_all(struct run *runs, size_t n, const char *word)
     return passed ? EXIT_SUCCESS : EXIT_FAILURE;
 }
 
-int
+/* Weak, since fuzz-peer links this file with the main() of libFuzzer. */
+[[gnu::weak]] int
 main(int argc, char *argv[])
 {
     const char *word = argc > 1 ? argv[1] : NULL;

@@ -16,6 +16,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/syscalls.h"
 #include "smap.h"
 #include "sset.h"
 #include "util.h"
@@ -216,9 +217,12 @@ test_path_every_combination(void)
 
     for (int native = 0; native < 2; native++) {
         while (combo_init(&c, native, n[native])) {
-            /* A trace takes as long as the rest.  Each fifth meets all values
-             * of all digits, whose bases are 2, 3 and 4. */
-            n_wrong += check_combo(&c, n[native] % 5 == 0);
+            /* A trace takes as long as the rest, and sanitizers ten times as
+             * long.  Each fifth or seventh meets all values of all digits,
+             * whose bases are 2, 3 and 4. */
+            if (!SYS_SANITIZED || n[native] % 7 == 0) {
+                n_wrong += check_combo(&c, n[native] % 5 == 0);
+            }
             n[native]++;
         }
     }
