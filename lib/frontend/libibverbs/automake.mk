@@ -56,6 +56,7 @@ libpvrdma_frontend_la_SOURCES = \
 	lib/frontend/libibverbs/sysfs-path.h \
 	lib/frontend/libibverbs/sysfs-tree.c \
 	lib/frontend/libibverbs/sysfs-tree.h \
+	lib/frontend/libibverbs/wall-stamp.h \
 	lib/frontend/rdmacm/ucma-addr.c \
 	lib/frontend/rdmacm/ucma-attr.c \
 	lib/frontend/rdmacm/ucma-cmd.c \

@@ -139,15 +139,17 @@ read_completion_ts(struct ibv_cq_ex *ex)
     return fe_cq_from_ex(ex)->current_ns;
 }
 
-/* What the wall's clock shows now, less what has passed since. */
 static uint64_t
 read_completion_wallclock_ns(struct ibv_cq_ex *ex)
 {
-    struct timespec now;
+    struct fe_cq *cq = fe_cq_from_ex(ex);
+    struct wall_sample now = { .before_ns = clock_now_ns() };
+    struct timespec wall;
 
-    clock_gettime(CLOCK_REALTIME, &now);
-    return (uint64_t) now.tv_sec * 1000000000 + now.tv_nsec
-           - (clock_now_ns() - fe_cq_from_ex(ex)->current_ns);
+    clock_gettime(CLOCK_REALTIME, &wall);
+    now.after_ns = clock_now_ns();
+    now.wall_ns = (uint64_t) wall.tv_sec * CLOCK_NS_PER_S + wall.tv_nsec;
+    return wall_stamp_convert(&cq->wall, cq->current_ns, now);
 }
 
 static void

@@ -72,6 +72,7 @@
 #include "evqueue.h"
 #include "fe-tested.h"
 #include "frontend/libibverbs/fe-errno.h"
+#include "frontend/libibverbs/wall-stamp.h"
 #include "verbs/ah.h"
 #include "verbs/cq.h"
 #include "verbs/device.h"
@@ -211,6 +212,7 @@ struct fe_cq {
     struct spinlock poll_lock;
     struct ibv_wc current;
     uint64_t current_ns;        /* Its time, if the core keeps times. */
+    struct wall_stamp wall;     /* Converts 'current_ns' on request. */
 
     struct fe_pd *domain;       /* Parent domain that it was made with; or
                                  * NULL. */

@@ -114,6 +114,70 @@ test_frontend_cq_times(void)
     CU_ASSERT_EQUAL(ibv_close_device(context), 0);
 }
 
+/* With the real clocks, whose readings are never the same time apart. */
+static void
+test_frontend_cq_wall_clock_is_steady(void)
+{
+    struct ibv_context *context = test_open();
+    struct ibv_cq_ex *cq = ibv_create_cq_ex(
+        context, &(struct ibv_cq_init_attr_ex) {
+            .cqe = 64,
+            .wc_flags = IBV_WC_EX_WITH_COMPLETION_TIMESTAMP_WALLCLOCK });
+    uint64_t last = 0;
+    int n_wrong = 0;
+
+    CU_ASSERT_PTR_NOT_NULL_FATAL(cq);
+    for (int i = 0; i < 64 * 100; i++) {
+        for (int j = 0; !(i % 64) && j < 64; j++) {
+            fake_complete(ibv_cq_ex_to_cq(cq), &(struct wc) { .wr_id = 1 });
+        }
+        CU_ASSERT_FATAL(!ibv_start_poll(cq, &(struct ibv_poll_cq_attr) {}));
+        uint64_t stamp = ibv_wc_read_completion_wallclock_ns(cq);
+        n_wrong += stamp < last
+                   || stamp != ibv_wc_read_completion_wallclock_ns(cq);
+        last = stamp;
+        ibv_end_poll(cq);
+    }
+    CU_ASSERT_EQUAL(n_wrong, 0);
+    CU_ASSERT_EQUAL(ibv_destroy_cq(ibv_cq_ex_to_cq(cq)), 0);
+    CU_ASSERT_EQUAL(ibv_close_device(context), 0);
+}
+
+static void
+test_frontend_wall_stamp_follows_the_clock(void)
+{
+    static const struct {
+        uint64_t device_ns;
+        struct wall_sample now;
+        uint64_t expected_ns;
+    } steps[] = {
+        /* The offset is 5000.  The first sample is preempted, and the second
+         * corrects it. */
+        { 100, { 110, 5110, 150 }, 5060 },
+        { 200, { 210, 5210, 210 }, 5200 },
+        /* Later preemptions, on either side of the wall clock's reading. */
+        { 201, { 220, 5220, 900 }, 5201 },
+        { 202, { 900, 6500, 1500 }, 5202 },
+        /* The clock is set ahead by 3000, between two readings of a stamp. */
+        { 202, { 1600, 9600, 1600 }, 5202 },
+        { 1700, { 1710, 9710, 1710 }, 9700 },
+        /* It is set back by 1000, and then reaches the last stamp. */
+        { 1800, { 1810, 8810, 1810 }, 9700 },
+        { 2699, { 2710, 9710, 2710 }, 9700 },
+        { 2701, { 2720, 9720, 2720 }, 9701 },
+        /* It is set to 0, so that the completion seems to be before 1970. */
+        { 2800, { 2900, 0, 2900 }, 9701 },
+        { 20000, { 20010, 17110, 20010 }, 17100 },
+    };
+    struct wall_stamp stamp = {};
+
+    for (size_t i = 0; i < sizeof steps / sizeof *steps; i++) {
+        CU_ASSERT_EQUAL(wall_stamp_convert(&stamp, steps[i].device_ns,
+                                           steps[i].now),
+                        steps[i].expected_ns);
+    }
+}
+
 static void
 test_frontend_cq_ex_attributes(void)
 {
@@ -359,6 +423,8 @@ test_add_extended(void)
 
     CU_ADD_TEST(suite, test_frontend_domains);
     CU_ADD_TEST(suite, test_frontend_cq_times);
+    CU_ADD_TEST(suite, test_frontend_cq_wall_clock_is_steady);
+    CU_ADD_TEST(suite, test_frontend_wall_stamp_follows_the_clock);
     CU_ADD_TEST(suite, test_frontend_cq_ex_attributes);
     CU_ADD_TEST(suite, test_frontend_srq_ex);
     CU_ADD_TEST(suite, test_frontend_rereg_mr);
