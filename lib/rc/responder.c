@@ -292,6 +292,28 @@ responder_place_send(struct qp *qp, const struct transport_rx *rx,
     return error;
 }
 
+/* Refuses the WRITE under way, whose segment 'rx' has no access to its memory.
+ * On RC, one with immediate fails the next receive, if one is posted. */
+static void
+refuse_write(struct qp *qp, const struct transport_rx *rx,
+             struct cq_poller *poller)
+{
+    struct responder *resp = &qp->resp;
+    struct rwqe *rwqe = qp->srq_wqe;
+
+    explain_access(qp, &(struct sge) { resp->va, resp->length, resp->rkey },
+                   ACCESS_REMOTE_WRITE);
+    if (chan_op(rx->hdr.w0) == CHAN_OP_WRITE_IMM && qp->type == QP_RC
+        && (qp->srq ? resp->has_rwqe || srq_take(qp->srq, rwqe)
+                    : rq_peek(&qp->own_rq, &rwqe) || pull_recv(qp))) {
+        const struct visit v = visit_of(qp_lane(qp), NULL, poller, rx);
+
+        execute_complete_recv(qp, &v, rwqe, WC_LOC_ACCESS_ERR, 0);
+        resp->told = true;
+    }
+    refuse(qp, CHAN_NAK_ACCESS, poller);
+}
+
 /* Checks the segment 'rx' of a WRITE.  Returns false after it has refused the
  * request. */
 bool
@@ -309,10 +331,7 @@ responder_check_write(struct qp *qp, const struct transport_rx *rx,
         resp->length = reth.length;
         resp->offset = 0;
         if (!responder_may_access(qp, &reth, ACCESS_REMOTE_WRITE)) {
-            explain_access(qp, &(struct sge) { reth.va, reth.length,
-                                               reth.rkey },
-                           ACCESS_REMOTE_WRITE);
-            refuse(qp, CHAN_NAK_ACCESS, poller);
+            refuse_write(qp, rx, poller);
             return false;
         }
     }
@@ -346,9 +365,7 @@ responder_place_write(struct qp *qp, const struct transport_rx *rx,
     if (!error) {
         resp->offset += rx->length;
     } else if (error != EAGAIN) {
-        explain_access(qp, &(struct sge) { resp->va, resp->length,
-                                           resp->rkey }, ACCESS_REMOTE_WRITE);
-        refuse(qp, CHAN_NAK_ACCESS, poller);
+        refuse_write(qp, rx, poller);
     }
     return error;
 }

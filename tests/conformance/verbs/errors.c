@@ -236,6 +236,78 @@ test_write_qp_without_right(void)
     REQUIRE(conf_is_byte(p.b->buf, 4096, GUARD));
 }
 
+/* Has the peer refuse a WRITE with immediate of 'size' bytes. */
+static bool
+immediate_is_refused(struct conf_pair *p, uint32_t size)
+{
+    memset(p->b->buf, GUARD, size);
+    return !conf_post(p->qa, &(struct conf_wr) {
+               .wr_id = 1, .opcode = WR_RDMA_WRITE_WITH_IMM,
+               .sge = { conf_sge(p->a, p->a->buf, size) }, .n_sge = 1,
+               .remote_addr = (uintptr_t) p->b->buf,
+               .rkey = p->b->mr->key ^ 1 })
+           && conf_expect(p->a, 1, WC_REM_ACCESS_ERR)
+           && conf_is_byte(p->b->buf, size, GUARD);
+}
+
+/* The receive reports the error, in place of an event.  In RoCE only the last
+ * packet of a message shows that it has an immediate. */
+static void
+test_write_immediate_wrong_key(void)
+{
+    for (uint32_t size = 8; size <= 200000; size += 199992) {
+        bool is_hidden = size > 8 && conf_mode->streams == FAKE_ROCE;
+        struct conf_pair p;
+        REQUIRE(conf_pair_open(&p, NULL));
+        REQUIRE(!conf_recv(p.qb, 2, NULL, 0) && !conf_recv(p.qb, 3, NULL, 0));
+        REQUIRE(immediate_is_refused(&p, size));
+        REQUIRE(conf_expect(p.b, 2, is_hidden ? WC_WR_FLUSH_ERR
+                                              : WC_LOC_ACCESS_ERR));
+        REQUIRE(conf_expect(p.b, 3, WC_WR_FLUSH_ERR));
+        REQUIRE(conf_state(p.qb) == QPS_ERR);
+        REQUIRE(is_hidden ? conf_expect_event(p.b, EVENT_QP_ACCESS_ERR)
+                          : !p.b->async[EVENT_QP_ACCESS_ERR]);
+        conf_cleanup();
+    }
+}
+
+static void
+test_write_immediate_wrong_key_no_receive(void)
+{
+    struct conf_pair p;
+    REQUIRE(conf_pair_open(&p, NULL));
+    REQUIRE(immediate_is_refused(&p, 8));
+    REQUIRE(conf_expect_event(p.b, EVENT_QP_ACCESS_ERR));
+    REQUIRE(conf_quiet(p.b, 5));
+}
+
+/* It takes one receive of an SRQ.  The next is left for another QP. */
+static void
+test_write_immediate_wrong_key_srq(void)
+{
+    const struct conf_opts plain = conf_default_opts();
+    struct conf_opts shared = plain;
+    struct conf_pair p, pairs[2];
+    REQUIRE(conf_pair_open(&p, NULL));
+    shared.srq = conf_srq(p.b, 4, 1);
+    REQUIRE(shared.srq);
+    for (int i = 0; i < 2; i++) {
+        struct qp *qa = conf_qp_create(p.a, &plain);
+        struct qp *qb = conf_qp_create(p.b, &shared);
+        REQUIRE(qa && qb && conf_connect(qa, p.b->port, qb->qpn, &plain)
+                && conf_connect(qb, p.a->port, qa->qpn, &plain));
+        REQUIRE(!conf_post_srq(p.b, shared.srq, 2 + i, NULL, 0));
+        pairs[i] = (struct conf_pair) { p.a, p.b, qa, qb };
+    }
+    REQUIRE(immediate_is_refused(&pairs[0], 8));
+    REQUIRE(conf_expect(p.b, 2, WC_LOC_ACCESS_ERR));
+    REQUIRE(!conf_send(pairs[1].qa, 4, p.a->buf, 0));
+    REQUIRE(conf_expect(p.b, 3, WC_SUCCESS));
+    conf_qp_destroy(p.b, pairs[0].qb);
+    conf_qp_destroy(p.b, pairs[1].qb);
+    REQUIRE(!conf_srq_destroy(p.b, shared.srq));
+}
+
 /* Receives that are too small, and local keys. */
 
 static void
@@ -364,6 +436,10 @@ const struct conf_case access_cases[] = {
     CASE(test_write_wrong_key_or_range, NOT_LOSSY),
     CASE(test_write_other_pd, NOT_LOSSY | NOT_RELOADED),
     CASE(test_write_qp_without_right, NOT_LOSSY),
+    CASE(test_write_immediate_wrong_key, NOT_LOSSY | NOT_HCA),
+    CASE(test_write_immediate_wrong_key_no_receive, NOT_LOSSY),
+    CASE(test_write_immediate_wrong_key_srq,
+         NOT_LOSSY | NOT_HCA | NOT_RELOADED),
     CASE(test_receive_too_small, NOT_LOSSY),
     CASE(test_send_wrong_local_key, ON_ALL),
     CASE(test_receive_wrong_local_key, NOT_LOSSY),
