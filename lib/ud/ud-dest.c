@@ -238,7 +238,7 @@ ud_dest_look_ahead(struct ud *ud)
     for (; ud->looked_to != r->head && !is_full(ud); ud->looked_to++) {
         const struct swqe *wqe = sq_entry(ud->qp, ud->looked_to);
 
-        if (wqe->opcode != WR_MALFORMED) {
+        if (!ud_wqe_status(ud->qp, wqe)) {
             ud_dest_get(ud, &wqe->to);
         }
     }

@@ -95,6 +95,7 @@ ud_qkey_of(const struct qp *qp, const struct swqe *wqe)
 
 struct ud_dest *ud_dest_lookup(struct ud *, const struct wr_address *);
 struct ud_dest *ud_dest_get(struct ud *, const struct wr_address *);
+enum wc_status ud_wqe_status(const struct qp *, const struct swqe *);
 int ud_gather(const struct qp *, const struct swqe *, struct transport_iov *,
               size_t *np, struct mr_holds *);
 void ud_stop_waiting(struct qp *, struct lane *held);

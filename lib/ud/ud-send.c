@@ -30,14 +30,25 @@
 #define FINISH_NS (1000 * CLOCK_NS_PER_MS)
 #define ARRIVE_NS (100 * CLOCK_NS_PER_MS)
 
+/* Returns WC_SUCCESS if 'wqe' is a datagram, or else the status with which it
+ * fails.  The statuses are those of mlx5. */
+enum wc_status
+ud_wqe_status(const struct qp *qp, const struct swqe *wqe)
+{
+    if (PV_UNLIKELY((wqe->opcode != WR_SEND && wqe->opcode != WR_SEND_WITH_IMM)
+                    || wqe->to.qpn > CHAN_QPN_MASK)) {
+        return WC_LOC_QP_OP_ERR;
+    }
+    return PV_UNLIKELY(wqe->length > qp->ud->mtu) ? WC_LOC_LEN_ERR
+                                                  : WC_SUCCESS;
+}
+
 /* Is 'wqe' a datagram?  Returns 0; EINVAL if it is too long, names no QP
  * number, or is no SEND. */
 int
 ud_check_wqe(const struct qp *qp, struct swqe *wqe)
 {
-    return (wqe->opcode == WR_SEND || wqe->opcode == WR_SEND_WITH_IMM)
-           && wqe->length <= qp->ud->mtu && wqe->to.qpn <= CHAN_QPN_MASK
-           ? 0 : EINVAL;
+    return ud_wqe_status(qp, wqe) ? EINVAL : 0;
 }
 
 /* Has 'qp' wait for room in 'lane', which is held: for its next turn, or, if
@@ -112,8 +123,7 @@ keep_payloads(struct qp *qp)
         struct mr_holds holds;
         size_t n = 0;
 
-        if (wqe->flags & WR_INLINE || wqe->opcode == WR_MALFORMED
-            || !wqe->length) {
+        if (wqe->flags & WR_INLINE || ud_wqe_status(qp, wqe) || !wqe->length) {
             continue;
         }
         mr_holds_init(&holds);
@@ -408,10 +418,14 @@ ud_run(struct qp *qp, struct lane *held)
     }
     while (r->sent != r->head) {
         const struct swqe *wqe = sq_entry(qp, r->sent);
-        bool refused = wqe->opcode == WR_MALFORMED;
-        int error = PV_UNLIKELY(refused) ? EINVAL
-                                         : send_one(qp, wqe, held, &refused);
+        enum wc_status status = ud_wqe_status(qp, wqe);
+        bool refused = false;
 
+        if (PV_UNLIKELY(status)) {
+            sq_fail(qp, status, EINVAL, NULL);
+            return;
+        }
+        int error = send_one(qp, wqe, held, &refused);
         if (error == EAGAIN) {
             return;
         } else if (PV_UNLIKELY(error && error != ENOENT)) {

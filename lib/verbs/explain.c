@@ -215,6 +215,13 @@ blame_send(const struct qp *qp, const struct swqe *wqe, unsigned int status,
                           wqe_is_rd(wqe) ? ACCESS_LOCAL_WRITE : 0, buffer)
                ? buffer : NULL;
     }
+    if (qp->type == QP_UD && status == WC_LOC_LEN_ERR) {
+        return "a datagram has at most the port's active_mtu";
+    }
+    if (qp->type == QP_UD && wqe->opcode != WR_SEND
+        && wqe->opcode != WR_SEND_WITH_IMM && wqe->opcode != WR_MALFORMED) {
+        return "a UD QP takes only SENDs";
+    }
     if (status == WC_LOC_QP_OP_ERR && wqe_is_rd(wqe)
         && !qp->attr.max_rd_atomic) {
         return "the QP's max_rd_atomic is 0";

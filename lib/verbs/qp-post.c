@@ -160,7 +160,9 @@ qp_close(struct qp *qp)
 static inline int
 check_post(const struct qp *qp, struct swqe *wqe, uint8_t state)
 {
-    if (PV_UNLIKELY(wqe->opcode > WR_SEND_WITH_IMM || qp->type == QP_UD)) {
+    /* A wrong datagram is posted, and fails in its turn: see ud_run(). */
+    if (PV_UNLIKELY(wqe->opcode > WR_SEND_WITH_IMM)
+        && (qp->type != QP_UD || wqe->opcode > WR_ATOMIC_FETCH_AND_ADD)) {
         int error = qp->engine->check_send(qp, wqe);
         if (error) {
             return error;

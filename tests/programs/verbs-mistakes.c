@@ -59,6 +59,16 @@ use_send(uint32_t room, uint32_t lkey)
 }
 
 static void
+use_datagram(enum ibv_wr_opcode opcode, uint32_t length)
+{
+    p.type = IBV_QPT_UD;
+    p.sge.length = length;
+    p.wr.opcode = opcode;
+    p.wr.wr.ud.ah = ibv_create_ah(a.pd, &p.mine.ah_attr);
+    p.wr.wr.ud.remote_qpn = b.qp->qp_num;
+}
+
+static void
 use_deregistered(void)
 {
     p.wr.wr.rdma.rkey = register_other(b.pd, 0)->rkey;
@@ -114,6 +124,10 @@ use_deregistered(void)
       "expects PSN 0x1000, and not 0")                                        \
     X(atomic_psn_behind, (use_atomic(0), p.peers.rq_psn = 0x1000),            \
       IBV_WC_RETRY_EXC_ERR, "expects PSN 0x1000")                             \
+    X(long_datagram, use_datagram(IBV_WR_SEND, 4097), IBV_WC_LOC_LEN_ERR,     \
+      "at most the port's active_mtu")                                        \
+    X(ud_read, use_datagram(IBV_WR_RDMA_READ, 8), IBV_WC_LOC_QP_OP_ERR,       \
+      "takes only SENDs")                                                     \
     X(no_grh, p.mine.ah_attr.is_global = 0, REFUSED, "is_global")             \
     X(gid_index, p.mine.ah_attr.grh.sgid_index = 9, REFUSED, "sgid_index")    \
     X(too_inline, (p.wr.send_flags |= IBV_SEND_INLINE, p.sge.length = 4096),  \

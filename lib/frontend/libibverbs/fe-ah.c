@@ -15,6 +15,7 @@
 #include "frontend/testing/inject.h"
 #include "real.h"
 #include "ud/mcast.h"
+#include "wire/chan-msg.h"
 #include "wire/grh.h"
 
 #define NO_VLAN 0xffff          /* As libibverbs says it. */
@@ -259,7 +260,7 @@ fe_ah_fill(const struct fe_qp *qp, const struct ibv_ah *ibv, uint32_t qpn,
         return EINVAL;
     }
     *to = fe_ah(ibv)->core->to;
-    to->qpn = qpn;
+    to->qpn = qpn & CHAN_QPN_MASK;      /* As an adapter does. */
     to->qkey = qkey;
     return 0;
 }

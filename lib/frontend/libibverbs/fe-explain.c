@@ -45,8 +45,8 @@ fe_explain_wqe(const struct qp *qp, const struct swqe *wqe)
                      || wqe->opcode == WR_ATOMIC_FETCH_AND_ADD;
 
     if (qp->type == QP_UD) {
-        return "a datagram is a SEND of at most the port's active_mtu, to a "
-               "remote_qpn of 24 bits, by an address handle of the QP's PD";
+        return wqe->opcode > WR_SEND_WITH_IMM ? "a UD QP takes only SENDs"
+               : "a datagram needs an address handle of the QP's PD";
     }
     if (is_atomic || wqe->opcode == WR_RDMA_READ) {
         return wqe->flags & WR_INLINE ? "it cannot be inline"

@@ -142,8 +142,12 @@ post_send(const struct fe_qp *qp, const struct ibv_send_wr *wr)
                                          ? 0 : wr->num_sge, wr->send_flags))) {
         return EINVAL;
     } else if (qp->ibv.qp_type == IBV_QPT_UD) {
-        error = fe_ah_fill(qp, wr->wr.ud.ah, wr->wr.ud.remote_qpn,
-                           wr->wr.ud.remote_qkey, &wqe->to);
+        /* Another opcode may have a remote address in the handle's place. */
+        if (PV_LIKELY(opcode == IBV_WR_SEND
+                      || opcode == IBV_WR_SEND_WITH_IMM)) {
+            error = fe_ah_fill(qp, wr->wr.ud.ah, wr->wr.ud.remote_qpn,
+                               wr->wr.ud.remote_qkey, &wqe->to);
+        }
     } else if (bind) {
         error = fe_mw_fill_bind(qp, wqe, wr->bind_mw.mw, IBV_MW_TYPE_2,
                                 wr->bind_mw.rkey, &wr->bind_mw.bind_info);

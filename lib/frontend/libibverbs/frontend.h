@@ -480,7 +480,8 @@ struct ibv_cq_ex *fe_cq_ex_create(struct ibv_context *,
                           | (1u << IBV_WR_SEND_WITH_INV) \
                           | (1u << IBV_WR_LOCAL_INV) \
                           | (1u << IBV_WR_BIND_MW))
-#define FE_QP_OPCODES_UD ((1u << IBV_WR_SEND) | (1u << IBV_WR_SEND_WITH_IMM))
+/* All but the SENDs complete with an error. */
+#define FE_QP_OPCODES_UD ((2u << IBV_WR_ATOMIC_FETCH_AND_ADD) - 1)
 #define FE_QP_SEND_OPS_UD (IBV_QP_EX_WITH_SEND | IBV_QP_EX_WITH_SEND_WITH_IMM)
 #define FE_QP_SEND_OPS_UC (IBV_QP_EX_WITH_SEND \
                            | IBV_QP_EX_WITH_SEND_WITH_IMM \

@@ -169,23 +169,61 @@ test_ud_flood_without_receives(void)
     REQUIRE(reaches(&p));
 }
 
+/* Posts 'bad' between two datagrams.  The first arrives, 'bad' fails with
+ * 'status', and the last is flushed.  The QP then goes back to RTS. */
+static bool
+fails_in_turn(struct ud_pair *p, struct conf_wr bad, enum wc_status status)
+{
+    const struct wr_address to = ud_to(1, p->qb->qpn, UD_QKEY);
+    const struct qp_attr rts = { .state = QPS_RTS, .cur_state = QPS_SQE };
+
+    bad.wr_id = 3;
+    return !conf_recv(p->qb, 1, p->b->buf, 4096)
+           && !ud_send(p->qa, 2, p->a->buf, 8, &to) && !conf_post(p->qa, &bad)
+           && !ud_send(p->qa, 4, p->a->buf, 8, &to)
+           && conf_expect(p->a, 2, WC_SUCCESS) && conf_expect(p->a, 3, status)
+           && conf_expect(p->a, 4, WC_WR_FLUSH_ERR)
+           && conf_expect(p->b, 1, WC_SUCCESS) && conf_state(p->qa) == QPS_SQE
+           && !conf_modify(p->qa, &rts, QP_STATE | QP_CUR_STATE);
+}
+
+/* The first waits behind a datagram whose route is unknown, and the payloads
+ * of such requests are copied to room for one MTU each. */
 static void
-test_ud_bad_requests_are_refused(void)
+test_ud_bad_requests_fail_in_turn(void)
+{
+    const enum wc_status too_long = conf_mode->vm ? WC_LOC_QP_OP_ERR
+                                                  : WC_LOC_LEN_ERR;
+    struct ud_pair p;
+    REQUIRE(ud_open(&p));
+    struct conf_wr bad = {
+        .opcode = WR_SEND, .to = ud_to(1, p.qb->qpn, UD_QKEY),
+        .sge = { conf_sge(p.a, p.a->buf, p.a->size) }, .n_sge = 1,
+    };
+    REQUIRE(fails_in_turn(&p, bad, too_long));
+    bad.sge[0].length = 4097;
+    REQUIRE(fails_in_turn(&p, bad, too_long));
+
+    bad.sge[0].length = 8;
+    for (bad.opcode = 0; bad.opcode <= WR_ATOMIC_FETCH_AND_ADD; bad.opcode++) {
+        REQUIRE(bad.opcode == WR_SEND || bad.opcode == WR_SEND_WITH_IMM
+                || fails_in_turn(&p, bad, WC_LOC_QP_OP_ERR));
+    }
+    bad.opcode = WR_SEND;
+    bad.to.qpn = CHAN_QPN_MASK + 1;
+    REQUIRE(fails_in_turn(&p, bad, WC_LOC_QP_OP_ERR));
+    REQUIRE(reaches(&p));
+}
+
+static void
+test_ud_window_requests_are_refused(void)
 {
     struct ud_pair p;
     REQUIRE(ud_open(&p));
-    struct wr_address to = ud_to(1, p.qb->qpn, UD_QKEY);
-    REQUIRE(ud_send(p.qa, 1, p.a->buf, 4097, &to) == EINVAL);
-    for (int opcode = 0; opcode < 10; opcode++) {
-        if (opcode != WR_SEND && opcode != WR_SEND_WITH_IMM) {
-            REQUIRE(conf_post(p.qa, &(struct conf_wr) {
-                .opcode = opcode, .to = to,
-                .sge = { conf_sge(p.a, p.a->buf, 8) },
-                .n_sge = 1 }) == EINVAL);
-        }
+    for (int opcode = WR_LOCAL_INV; opcode <= WR_SEND_WITH_INV; opcode++) {
+        REQUIRE(conf_post(p.qa, &(struct conf_wr) {
+            .opcode = opcode, .to = ud_to(1, p.qb->qpn, UD_QKEY) }) == EINVAL);
     }
-    to.qpn = 0x1000000;
-    REQUIRE(ud_send(p.qa, 1, p.a->buf, 8, &to) == EINVAL);
     REQUIRE(reaches(&p));
 }
 
@@ -533,7 +571,8 @@ const struct conf_case ud_error_cases[] = {
     CASE(test_ud_privileged_qkey, NOT_LOSSY | NOT_RELOADED | NOT_ROCE),
     CASE(test_ud_missing_receive, NOT_LOSSY | NOT_RELOADED | NOT_ROCE),
     CASE(test_ud_flood_without_receives, NOT_LOSSY | NOT_RELOADED),
-    CASE_NOT_VM(test_ud_bad_requests_are_refused, NOT_LOSSY,
+    CASE(test_ud_bad_requests_fail_in_turn, NOT_LOSSY | NOT_RELOADED),
+    CASE_NOT_VM(test_ud_window_requests_are_refused, ON_MEMCPY,
                 "a guest learns of a bad request from its completion"),
     CASE(test_ud_too_long_for_receive, NOT_LOSSY | NOT_RELOADED),
     CASE_NOT_VM(test_ud_no_target, NOT_LOSSY | NOT_ROCE, VM_CALLS_CORE),

@@ -193,7 +193,13 @@ test_frontend_ud_post(void)
     test_raise_qp(qp, IBV_QPS_SQD);
     CU_ASSERT_EQUAL(ibv_post_send(qp, &wr, &bad), 0);
     check_posted(head, ah, 0x123, 0x456);
+    wr.wr.ud.remote_qpn = 0xdeadbeef;
+    CU_ASSERT_EQUAL(ibv_post_send(qp, &wr, &bad), 0);
+    check_posted(head + 1, ah, 0xadbeef, 0x456);
     wr.opcode = IBV_WR_RDMA_WRITE;
+    wr.wr.rdma.remote_addr = 1;         /* It is not read as a handle. */
+    CU_ASSERT_EQUAL(ibv_post_send(qp, &wr, &bad), 0);
+    wr.opcode = IBV_WR_LOCAL_INV;
     CU_ASSERT_EQUAL(ibv_post_send(qp, &wr, &bad), EINVAL);
     wr.opcode = IBV_WR_SEND;
     wr.wr.ud.ah = NULL;
