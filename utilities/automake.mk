@@ -343,6 +343,7 @@ dist_sandbox_DATA = \
 	utilities/sandbox/rdma_tool.py \
 	utilities/sandbox/switch.py \
 	utilities/sandbox/testing.py \
+	utilities/sandbox/usage.py \
 	utilities/sandbox/wrapper.py
 dist_sandbox_SCRIPTS = utilities/sandbox/host-tool
 

@@ -81,7 +81,9 @@ libpvrdma_frontend_la_SOURCES = \
 	lib/frontend/testing/inject.c \
 	lib/frontend/testing/inject.h \
 	lib/frontend/testing/late.c \
-	lib/frontend/testing/late.h
+	lib/frontend/testing/late.h \
+	lib/frontend/testing/opened.c \
+	lib/frontend/testing/opened.h
 
 # The module, for LD_PRELOAD.  nodelete: a thread of ours runs.
 FE_MAP = lib/frontend/libibverbs/libibverbs.map

@@ -16,6 +16,7 @@
 #include "frontend/testing/board.h"
 #include "frontend/testing/checks.h"
 #include "frontend/testing/inject.h"
+#include "frontend/testing/opened.h"
 #include "loop.h"
 #include "real.h"
 
@@ -127,6 +128,8 @@ ibv_open_device(struct ibv_device *ibv)
     if (!fe_device_is_ours(ibv)) {
         return REAL_CALL(ibv_open_device, fe_null(ENOSYS), ibv);
     }
+    device = FE_CONTAINER(ibv, struct fe_device, ibv);
+    opened_note(device->dir);
     error = inject_call("ibv_open_device");
     if (error) {
         return fe_null(error);
@@ -157,7 +160,6 @@ ibv_open_device(struct ibv_device *ibv)
     set_ops(&fc->verbs);
 
     /* Last: events may come before it returns. */
-    device = FE_CONTAINER(ibv, struct fe_device, ibv);
     error = fe_session_open(device, fc);
     if (error) {
         goto uninit;
