@@ -40,7 +40,6 @@ EXTRA_DIST += \
 	CONTRIBUTING.rst \
 	SECURITY.rst \
 	Documentation/conf.py \
-	Documentation/howto/alerts.rst \
 	Documentation/howto/backup.rst \
 	Documentation/howto/cluster.rst \
 	Documentation/howto/containers.rst \
@@ -57,7 +56,6 @@ EXTRA_DIST += \
 	Documentation/howto/ovn.rst \
 	Documentation/howto/packages.rst \
 	Documentation/howto/proxmox.rst \
-	Documentation/howto/rate-limits.rst \
 	Documentation/howto/roce.rst \
 	Documentation/howto/storage.rst \
 	Documentation/howto/testing-programs.rst \

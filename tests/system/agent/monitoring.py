@@ -99,7 +99,7 @@ def test_manual():
     names = re.findall(r'METRIC\(\w+, "(\w+)"', source)
     page = (top / 'Documentation/ref/ovs-pvrdmad.8.rst').read_text()
     assert names and [one for one in names if f'``{one}``' not in page] == []
-    page = (top / 'Documentation/howto/alerts.rst').read_text()
+    page = (top / 'Documentation/howto/monitoring.rst').read_text()
     assert re.findall(r'``Pvrdma(\w+)``\n', page) == [*FAULTS]
 
 

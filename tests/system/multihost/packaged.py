@@ -155,7 +155,7 @@ def test_undone():
 def test_howtos():
     """Each command of these pages that sets something on a port holds."""
     ctl('--wait=hosts port-unset dvs0 vm1 max-rate')
-    for page in 'tuning', 'rate-limits', 'roce', 'native':
+    for page in 'tuning', 'roce', 'native':
         text = ''.join(block for _, block in howto_blocks(page + '.rst'))
         commands = re.findall(
             r'(?m)^(?:[#$] )?((?:ovs-vsctl|pvrdma-ctl) .*'
