@@ -22,14 +22,18 @@ from runner import want
 
 HOOK = 'etc/libvirt/hooks/qemu.d/ovs-pvrdma'
 
-# Gives a shell's line the other host's directories, and its libvirt.
+# Gives a shell's line the other host's directories, and its libvirt.  Only
+# root can enter that host's network too.
 SSH = """#!/bin/sh
 test -e "$PVRDMA_SANDBOX/$2/env" || exit 255
 . "$PVRDMA_SANDBOX/$2/env"
 export LIBVIRT_DEFAULT_URI="qemu+unix:///session?socket=${HOME%/*}/$2-home/\\
 run/libvirt/libvirt-sock"
+export SSH_CONNECTION="10.1.0.1 1 10.1.0.${2#h} 22"
 unset PVRDMA_DB
+host=$2
 shift 2
+[ "$(id -u)" != 0 ] || exec on "$host" env -u PVRDMA_DB sh -c "$*"
 exec sh -c "$*"
 """
 

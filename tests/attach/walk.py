@@ -8,7 +8,7 @@ from runner import case, want
 @case('join', 'libvirt - two hosts join')
 def join(bed):
     bed.reader = Reader(bed.h1, bed.h2)
-    bed.reader.join()
+    bed.reader.join(as_user=False)
 
 
 @case('lab', 'libvirt - a guest gets its disk, and migrates', after='join')

@@ -394,7 +394,7 @@ def accounts(site):
     site.vms['db'].end_io()
     site.vms['db'].ask('start')
 
-    # keys.py and join.py type the first two, and ctl-file.py applies the file.
-    for pattern in '^h1# .* keys ', '--no-keys', '^pvrdma-definition':
+    # join.py types the first, and ctl-file.py applies the file.
+    for pattern in '--no-keys', '^pvrdma-definition':
         site.read('cluster', pattern)
     assert not site.untyped, site.untyped

@@ -16,7 +16,7 @@ from machines.switch import Port
 from runner import SOURCE, Failure, skip_for, want
 
 PAGE = SOURCE / 'Documentation/howto/libvirt.rst'
-MAX_COMMANDS = 12               # From installed packages to the first data.
+MAX_COMMANDS = 7                # From installed packages to the first data.
 QEMU = '/usr/bin/qemu-system-x86_64'
 DHCP = (r"printf '#!/bin/sh\n[ $1 != bound ] || ip address add $ip/$mask dev "
         r"eth0\n' >/lease; chmod +x /lease; udhcpc -fq -i eth0 -s /lease")
@@ -172,8 +172,9 @@ class Reader:
         self.commands += commands('A disk and a migration')
         self.commands += commands('Removing the device')
 
-    def type_through(self, words, guest=None):
-        """Goes on to the last command that has 'words'."""
+    def type_through(self, words, guest=None, **how):
+        """Goes on to the last command that has 'words'.  The hosts' attempt()
+        gets 'how'."""
         want(any(words in line for _, line in self.commands),
              f'the rest of {PAGE} has no "{words}"')
         while any(words in line for _, line in self.commands):
@@ -182,11 +183,11 @@ class Reader:
                 guest.run(line)
             else:
                 said = getattr(self, machine).sh(line.replace(
-                    'qemu+ssh://h2/system', shlex.quote(self.h2.uri)))
+                    'qemu+ssh://h2/system', shlex.quote(self.h2.uri)), **how)
                 want('pvrdma-ctl: warning' not in said, f'{line}: {said}')
 
-    def join(self):
-        self.type_through('switch-add-host')
+    def join(self, **how):
+        self.type_through('pvrdma-cluster enable', **how)
 
     def ping(self, guest, target):
         server, client = self.commands.pop(0), self.commands.pop(0)

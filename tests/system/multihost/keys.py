@@ -97,7 +97,8 @@ def test_site():
         cluster('stop', host=host)
 
 
-def test_page():
+def test_steps():
+    """One server and two hosts, as the manual of 0.9.0 sets them up."""
     prepare('h1', 'h2', 'h3')
     cluster('enable 10.1.0.1', 'pvrdma-cluster keys', '--no-keys', status=2)
     cluster('enable 10.1.0.1 --no-keys --new', '"start"', status=2)
@@ -106,13 +107,11 @@ def test_page():
     assert not file_of('h1', 'authority').exists()
     assert not (SANDBOX / 'h1/pvrdma-cluster.db').exists()
 
-    block = howto_blocks('cluster.rst')[1][1]
-    assert block.startswith('h1# pvrdma-cluster keys ')
-    assert block == next(block for _, block in howto_blocks('libvirt.rst')
-                         if 'pvrdma-cluster' in block)
-    for line in block.splitlines():
-        host, command = line.split('# ')
-        on(host, *PLAIN, *command.split())
+    cluster('keys h1 h2')
+    cluster('enable 10.1.0.1')
+    ctl('h1', 'host-join ssl:10.1.0.1:6646 --switch dvs0')
+    ctl('h2', 'host-join ssl:10.1.0.1:6646')
+    ctl('h1', 'switch-add-host dvs0 h2')
     ctl('h1', '--wait=hosts port-add dvs0 p1 host=h1 -- port-add dvs0 p2 '
         'host=h2')
     a, b = (Peer(port, ['on', host, 'pvrdma-run', '--port', port, '--'])
