@@ -74,6 +74,7 @@ class Host(libvirt_lab.Host):
                     f'HOME={home}', f'XDG_CONFIG_HOME={home}',
                     f'XDG_CACHE_HOME={home}', 'XDG_RUNTIME_DIR=/run',
                     'LIBVIRT_AUTOSTART=0',
+                    f'PVRDMA_SYSFS={home}',     # No adapter becomes an uplink.
                     f'PATH={home}/path:{os.environ["PATH"]}']
 
         # As user 0, libvirt wants the accounts of a system installation.
