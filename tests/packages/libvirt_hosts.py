@@ -92,6 +92,7 @@ def keys(bed):
     # The unit's file of an earlier cluster without keys is replaced.
     h1.sh('cat >/etc/default/pvrdma-cluster',
           'PVRDMA_CLUSTER="10.1.0.1 --no-keys"\n')
+    h1.sh('pvrdma-cluster keys h1 h2')
     bed.reader.commands = libvirt_lab.commands('A lab')
     bed.reader.join()
     h2.sh('ovs-vsctl -t 240 wait-until Bridge dvs0; pvrdma-ctl -t 240 doctor')
