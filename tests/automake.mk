@@ -46,23 +46,23 @@ TESTSUITE_AT = \
 	tests/system/lib/sysfs.at \
 	tests/system/lib/ud.at \
 	tests/system/lib/verbs-device.at \
-	tests/system/lib/vm-domain.at \
-	tests/system/lib/vm-formats.at \
-	tests/system/lib/vm-program.at \
-	tests/system/lib/vm-proxmox.at \
-	tests/system/lib/vm-dead-hosts.at \
-	tests/system/lib/vm-dhcp.at \
-	tests/system/lib/vm-migration.at \
-	tests/system/lib/vm-stops.at \
-	tests/system/lib/vm-succession.at \
-	tests/system/lib/vm-switch.at \
+	tests/system/vm/vm-domain.at \
+	tests/system/vm/vm-formats.at \
+	tests/system/vm/vm-program.at \
+	tests/system/vm/vm-proxmox.at \
+	tests/system/vm/vm-dead-hosts.at \
+	tests/system/vm/vm-dhcp.at \
+	tests/system/vm/vm-migration.at \
+	tests/system/vm/vm-stops.at \
+	tests/system/vm/vm-succession.at \
+	tests/system/vm/vm-switch.at \
 	tests/system/lint.at \
 	tests/system/multihost/central.at \
 	tests/system/multihost/cluster.at \
 	tests/system/multihost/far.at \
 	tests/system/multihost/hosts.at \
 	tests/system/multihost/join.at \
-	tests/system/lib/vm-gateway.at \
+	tests/system/vm/vm-gateway.at \
 	tests/system/multihost/scale.at \
 	tests/system/multihost/native.at \
 	tests/system/multihost/pods.at \
@@ -192,49 +192,49 @@ TESTSUITE_HELPERS = \
 	tests/system/lib/mpi-buffers.c \
 	tests/system/lib/mpi-windows.py \
 	tests/system/lib/sysfs.py \
-	tests/system/lib/vm-domain.py \
-	tests/system/lib/vm-domain.xml \
-	tests/system/lib/released-vm/0.3.0/keeper.txt \
-	tests/system/lib/released-vm/0.3.0/states.tar.xz \
-	tests/system/lib/released-vm/0.4.0/keeper.txt \
-	tests/system/lib/released-vm/0.4.0/saved-2.tar.xz \
-	tests/system/lib/released-vm/0.4.0/states.tar.xz \
-	tests/system/lib/released-vm/0.5.0/keeper.txt \
-	tests/system/lib/released-vm/0.5.0/states.tar.xz \
-	tests/system/lib/released-vm/0.6.0/keeper.txt \
-	tests/system/lib/released-vm/0.6.0/states.tar.xz \
-	tests/system/lib/released-vm/0.7.0/keeper.txt \
-	tests/system/lib/released-vm/0.7.0/saved-3.tar.xz \
-	tests/system/lib/released-vm/0.7.0/states.tar.xz \
-	tests/system/lib/released-vm/0.8.0/keeper.txt \
-	tests/system/lib/released-vm/0.8.0/saved-3.tar.xz \
-	tests/system/lib/released-vm/0.8.0/saved-4.tar.xz \
-	tests/system/lib/released-vm/0.8.0/states.tar.xz \
-	tests/system/lib/released-vm/0.9.0/keeper.txt \
-	tests/system/lib/released-vm/0.9.0/saved-3.tar.xz \
-	tests/system/lib/released-vm/0.9.0/states.tar.xz \
-	tests/system/lib/released-vm/README \
-	tests/system/lib/vm-formats.py \
-	tests/system/lib/vm-print.py \
-	tests/system/lib/vm-program.py \
-	tests/system/lib/vm-provider.py \
-	tests/system/lib/vm-proxmox.py \
-	tests/system/lib/vm-sleep.py \
-	tests/system/lib/vm-dead-hosts.py \
-	tests/system/lib/vm-dhcp.py \
-	tests/system/lib/vm-hard-moves.py \
-	tests/system/lib/gateway_guest.py \
-	tests/system/lib/vm-gateway-alerts.py \
-	tests/system/lib/vm-gateway-ends.py \
-	tests/system/lib/vm-gateway-fabrics.py \
-	tests/system/lib/vm-gateway-stale.py \
-	tests/system/lib/vm-gateway-writes.py \
-	tests/system/lib/vm-gateway.py \
-	tests/system/lib/vm-large.py \
-	tests/system/lib/vm-migration.py \
-	tests/system/lib/vm-stuck.py \
-	tests/system/lib/vm-stops.py \
-	tests/system/lib/vm-succession.py \
+	tests/system/vm/vm-domain.py \
+	tests/system/vm/vm-domain.xml \
+	tests/system/vm/released-vm/0.3.0/keeper.txt \
+	tests/system/vm/released-vm/0.3.0/states.tar.xz \
+	tests/system/vm/released-vm/0.4.0/keeper.txt \
+	tests/system/vm/released-vm/0.4.0/saved-2.tar.xz \
+	tests/system/vm/released-vm/0.4.0/states.tar.xz \
+	tests/system/vm/released-vm/0.5.0/keeper.txt \
+	tests/system/vm/released-vm/0.5.0/states.tar.xz \
+	tests/system/vm/released-vm/0.6.0/keeper.txt \
+	tests/system/vm/released-vm/0.6.0/states.tar.xz \
+	tests/system/vm/released-vm/0.7.0/keeper.txt \
+	tests/system/vm/released-vm/0.7.0/saved-3.tar.xz \
+	tests/system/vm/released-vm/0.7.0/states.tar.xz \
+	tests/system/vm/released-vm/0.8.0/keeper.txt \
+	tests/system/vm/released-vm/0.8.0/saved-3.tar.xz \
+	tests/system/vm/released-vm/0.8.0/saved-4.tar.xz \
+	tests/system/vm/released-vm/0.8.0/states.tar.xz \
+	tests/system/vm/released-vm/0.9.0/keeper.txt \
+	tests/system/vm/released-vm/0.9.0/saved-3.tar.xz \
+	tests/system/vm/released-vm/0.9.0/states.tar.xz \
+	tests/system/vm/released-vm/README \
+	tests/system/vm/vm-formats.py \
+	tests/system/vm/vm-print.py \
+	tests/system/vm/vm-program.py \
+	tests/system/vm/vm-provider.py \
+	tests/system/vm/vm-proxmox.py \
+	tests/system/vm/vm-sleep.py \
+	tests/system/vm/vm-dead-hosts.py \
+	tests/system/vm/vm-dhcp.py \
+	tests/system/vm/vm-hard-moves.py \
+	tests/system/vm/gateway_guest.py \
+	tests/system/vm/vm-gateway-alerts.py \
+	tests/system/vm/vm-gateway-ends.py \
+	tests/system/vm/vm-gateway-fabrics.py \
+	tests/system/vm/vm-gateway-stale.py \
+	tests/system/vm/vm-gateway-writes.py \
+	tests/system/vm/vm-gateway.py \
+	tests/system/vm/vm-large.py \
+	tests/system/vm/vm-migration.py \
+	tests/system/vm/vm-stuck.py \
+	tests/system/vm/vm-stops.py \
+	tests/system/vm/vm-succession.py \
 	tests/system/multihost/central.py \
 	tests/system/multihost/fresh-start.py \
 	tests/system/multihost/claims.py \

@@ -9,7 +9,7 @@ from pathlib import Path
 
 sys.dont_write_bytecode = True
 sys.path += [str(Path(__file__).resolve().parents[2] / name)
-             for name in ('utilities', 'tests/support', 'tests/system/lib')]
+             for name in ('utilities', 'tests/support', 'tests/system/vm')]
 from commands import ctl, wait_for                      # noqa: E402
 from gateway_guest import GatewayGuest                  # noqa: E402
 

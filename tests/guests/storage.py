@@ -404,7 +404,7 @@ def test_vms_move(bed):
         'cd $(mktemp -d) && ulimit -l unlimited && '
         'PVRDMA_PROGDIR={0}/tests PYTHONPATH={1}/tests/support '
         '{0}/utilities/pvrdma-sandbox --hosts 2 --ports p1 --network loopback '
-        '--trust vm-user -- python3 {1}/tests/system/lib/vm-migration.py hca'
+        '--trust vm-user -- python3 {1}/tests/system/vm/vm-migration.py hca'
         .format(bed.build, bed.source), 900)
 
 

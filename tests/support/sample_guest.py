@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # Copyright (c) 2026 The ovs-pvrdma authors.
-"""The guest of the samples in tests/system/lib/released-vm.
+"""The guest of the samples in tests/system/vm/released-vm.
 
 It stops under a release's device and goes on under today's, so all that it
 knows is in its RAM and in the dictionary 'known', which JSON can hold.  The

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # Copyright (c) 2026 The ovs-pvrdma authors.
-"""The QEMU of the samples in tests/system/lib/released-vm.
+"""The QEMU of the samples in tests/system/vm/released-vm.
 
 Unlike vm-nvme and played_qemu.py it can begin in the middle of a VM's life: it
 takes its RAM from a sample, and sends nothing until it is told to.

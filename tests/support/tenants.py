@@ -12,7 +12,7 @@ from commands import ctl, on, try_ctl, vsctl, wait_for
 from played_qemu import Mover
 from played_vm import Vm
 
-sys.path.append(os.environ['PVRDMA_TESTDIR'] + '/system/lib')
+sys.path.append(os.environ['PVRDMA_TESTDIR'] + '/system/vm')
 state = importlib.import_module('vm-migration').state
 stack = contextlib.ExitStack()
 EMPTY = b'pvrdma-definition 1\nswitch dvs0\n host h1\n host h2\n'

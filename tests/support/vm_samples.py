@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # Copyright (c) 2026 The ovs-pvrdma authors.
-"""What the maker and the test of tests/system/lib/released-vm share."""
+"""What the maker and the test of tests/system/vm/released-vm share."""
 import struct
 
 from sample_qemu import BAR_REGS, REGION_READ, Qemu

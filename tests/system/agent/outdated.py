@@ -136,7 +136,7 @@ def test_packages():
     for release, is_refused in ('0.8.0', False), ('0.7.0', True):
         (name, data), = (
             item for item in archives.read(
-                TESTS / f'system/lib/released-vm/{release}/saved-3.tar.xz'
+                TESTS / f'system/vm/released-vm/{release}/saved-3.tar.xz'
             ).items() if re.fullmatch(r'pvrdma-nvme.*json', item[0]))
         Path(name).write_bytes(data)
         assert (name in install()) == is_refused

@@ -317,7 +317,7 @@ def test_view(files):
 
 
 def read_gateway_sample():
-    return archives.read(HERE.parent / 'lib/released-vm' / RELEASE
+    return archives.read(HERE.parent / 'vm/released-vm' / RELEASE
                          / 'saved-3.tar.xz')
 
 

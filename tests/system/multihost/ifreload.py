@@ -10,7 +10,7 @@ import sys
 from pathlib import Path
 
 sys.dont_write_bytecode = True
-sys.path.append(str(Path(__file__).resolve().parents[1] / 'lib'))
+sys.path.append(str(Path(__file__).resolve().parents[1] / 'vm'))
 import nvme_array  # noqa: E402
 from commands import ctl, on, vsctl, wait_for  # noqa: E402
 from ctl import howto_blocks  # noqa: E402

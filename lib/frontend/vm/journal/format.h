@@ -226,7 +226,7 @@ struct state_image {
     struct state_pci pci;
 };
 
-/* The released layouts and numbers.  tests/system/lib/vm-formats.py checks
+/* The released layouts and numbers.  tests/system/vm/vm-formats.py checks
  * their meanings. */
 #define STORED(CONDITION) static_assert(CONDITION, "stored format")
 #define STORED_AT(TYPE, MEMBER, OFFSET) \

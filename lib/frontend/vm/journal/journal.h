@@ -69,7 +69,7 @@ struct journal_head {
     struct vfu_stream stream;
 };
 
-/* The released layout and numbers.  tests/system/lib/vm-formats.py checks
+/* The released layout and numbers.  tests/system/vm/vm-formats.py checks
  * their meanings. */
 #define HEAD(CONDITION) static_assert(CONDITION, "the journal's head")
 #define HEAD_AT(MEMBER, OFFSET) \
