@@ -43,6 +43,8 @@ libpvrdma_settings_la_SOURCES = \
 	vswitchd-plugin/common/escape.h \
 	vswitchd-plugin/common/expiry.c \
 	vswitchd-plugin/common/expiry.h \
+	vswitchd-plugin/common/file-replace.c \
+	vswitchd-plugin/common/file-replace.h \
 	vswitchd-plugin/common/heartbeat.h \
 	vswitchd-plugin/common/host-digest.c \
 	vswitchd-plugin/common/host-digest.h \

@@ -18,6 +18,7 @@ tests_unit_test_agent_SOURCES = \
 	tests/unit/agent/test-claims.c \
 	tests/unit/agent/test-events.c \
 	tests/unit/agent/test-far-share.c \
+	tests/unit/agent/test-file-replace.c \
 	tests/unit/agent/test-handover.c \
 	tests/unit/agent/test-hca-state.c \
 	tests/unit/agent/test-hca-watch.c \

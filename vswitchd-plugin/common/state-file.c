@@ -14,6 +14,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "common/file-replace.h"
 #include "dirs.h"
 #include "openvswitch/shash.h"
 #include "sha1.h"
@@ -236,29 +237,14 @@ remove_file(const char *path)
 /* Returns 0 or a positive errno.  After a failure the old file is removed if
  * possible, because it may allow what 'text' forbids. */
 static int
-replace_file(const char *path, const char *text, bool sync)
+replace_or_remove(const char *path, const char *text, bool sync)
 {
-    char temporary[PATH_MAX];
-    size_t n;
-
-    if (snprintf(temporary, PATH_MAX, "%s.new", path) >= PATH_MAX) {
-        return ENAMETOOLONG;
-    }
-    unlink(temporary);
-
     /* The switch, which may run as another user, reads the file too. */
-    int fd = open(temporary, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0644);
-    int error = fd < 0 ? errno : write_fully(fd, text, strlen(text), &n);
+    const struct file_replace_options options = { .mode = 0644,
+                                                  .syncs = sync };
+    int error = file_replace(path, text, strlen(text), &options);
 
-    if (!error && (fchmod(fd, 0644) || (sync && fsync(fd))
-                   || rename(temporary, path))) {
-        error = errno;
-    }
-    if (fd >= 0) {
-        close(fd);
-    }
     if (error) {
-        unlink(temporary);
         unlink(path);
     }
     return error;
@@ -289,7 +275,7 @@ state_file_store(const char *name, const char *text)
         return ENAMETOOLONG;
     }
 
-    int error = text ? replace_file(path, text, true) : remove_file(path);
+    int error = text ? replace_or_remove(path, text, true) : remove_file(path);
     return error || !text ? error : sync_directory(ovs_dbdir());
 }
 
@@ -302,7 +288,7 @@ state_file_set_pending(const char *name, const char *text)
     char *removal = state_file_encode(empty);
     char *path = get_pending_path(name);
 
-    replace_file(path, text ? text : removal, false);
+    replace_or_remove(path, text ? text : removal, false);
     free(path);
     free(removal);
     json_destroy(empty);

@@ -19,6 +19,7 @@ main(void)
         { "claims", NULL, NULL, NULL, NULL, claims_tests },
         { "events", NULL, NULL, NULL, NULL, events_tests },
         { "far-share", NULL, NULL, NULL, NULL, far_share_tests },
+        { "file-replace", NULL, NULL, NULL, NULL, file_replace_tests },
         { "handover", NULL, NULL, NULL, NULL, handover_tests },
         { "hca-state", NULL, NULL, NULL, NULL, hca_state_tests },
         { "hca-watch", NULL, NULL, NULL, NULL, hca_watch_tests },

@@ -15,6 +15,7 @@ extern CU_TestInfo backlog_tests[];
 extern CU_TestInfo claims_tests[];
 extern CU_TestInfo events_tests[];
 extern CU_TestInfo far_share_tests[];
+extern CU_TestInfo file_replace_tests[];
 extern CU_TestInfo handover_tests[];
 extern CU_TestInfo hca_state_tests[];
 extern CU_TestInfo hca_watch_tests[];

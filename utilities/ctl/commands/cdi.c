@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "base/container.h"
+#include "common/file-replace.h"
 #include "ctl/base/pvctl-options.h"
 #include "dirs.h"
 #include "openvswitch/dynamic-string.h"
@@ -205,20 +206,14 @@ write_file(const char *output, const char *text)
         ctl_fatal("cdi: cannot create %s: %s", dir, ovs_strerror(errno));
     }
 
-    char *temporary = xasprintf("%s.XXXXXX", file);
-    int fd = mkstemp(temporary);
-    FILE *stream = fd < 0 ? NULL : fdopen(fd, "w");
-    if (!stream || fprintf(stream, "%s\n", text) < 0 || fflush(stream)
-        || fchmod(fd, 0644) || fsync(fd) || fclose(stream)
-        || rename(temporary, file)) {
-        int error = errno;
-
-        if (fd >= 0) {
-            unlink(temporary);
-        }
+    const struct file_replace_options options = { .mode = 0644, .syncs = true,
+                                                  .is_shared = true };
+    char *line = xasprintf("%s\n", text);
+    int error = file_replace(file, line, strlen(line), &options);
+    if (error) {
         ctl_fatal("cdi: cannot write %s: %s", file, ovs_strerror(error));
     }
-    free(temporary);
+    free(line);
     free(dir);
     free(file);
 }

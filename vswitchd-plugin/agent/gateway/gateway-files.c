@@ -5,7 +5,6 @@
 
 #include "agent/gateway/gateway-files.h"
 
-#include <errno.h>
 #include <glob.h>
 #include <stdlib.h>
 #include <string.h>
@@ -13,6 +12,7 @@
 
 #include "agent/gateway/gateways.h"
 #include "agent/peer/far-json.h"
+#include "common/file-replace.h"
 #include "common/ovs-compat.h"
 #include "common/state-file.h"
 #include "dirs.h"
@@ -36,17 +36,16 @@ make_path(const char *name, const char *suffix)
 static void
 store(const char *name, const char *suffix, const char *text)
 {
-    char *path = make_path(name, suffix), *new = xasprintf("%s.new", path);
+    static const struct file_replace_options options = { .mode = 0644 };
+    char *path = make_path(name, suffix);
+    int error = text ? file_replace(path, text, strlen(text), &options) : 0;
 
-    unlink(text ? new : path);
-
-    FILE *file = text ? fopen(new, "wxe") : NULL;
-    if (text && (!file || (fputs(text, file) < 0) + (fclose(file) != 0)
-                 || rename(new, path))) {
+    if (!text) {
+        unlink(path);
+    } else if (error) {
         VLOG_WARN("%s: %s; VMs may have to reconnect to their arrays after "
-                  "this agent's restart", path, ovs_strerror(errno));
+                  "this agent's restart", path, ovs_strerror(error));
     }
-    free(new);
     free(path);
 }
 

@@ -5,18 +5,14 @@
 
 #include "agent/port/down-list.h"
 
-#include <errno.h>
-#include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/file.h>
-#include <sys/stat.h>
 #include <unistd.h>
 
 #include "agent/port/port.h"
+#include "common/file-replace.h"
 #include "openvswitch/dynamic-string.h"
 #include "openvswitch/vlog.h"
-#include "socket-util.h"
 #include "util.h"
 
 VLOG_DEFINE_THIS_MODULE(pvrdma_down_list);
@@ -42,32 +38,6 @@ unlock(void)
     }
 }
 
-/* Replaces the file by a locked one with the content of 'written'.  Returns 0
- * or a positive errno. */
-static int
-replace_file(void)
-{
-    char *new = xasprintf("%s.new", path);
-    size_t n;
-
-    /* Others can open the file only after it is locked. */
-    unlink(new);
-    int fd = open(new, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-    int error = (fd < 0 || flock(fd, LOCK_EX | LOCK_NB) ? errno
-                 : write_fully(fd, written.string, written.length, &n));
-    if (!error && (fchmod(fd, 0644) || rename(new, path))) {
-        error = errno;
-    }
-    unlock();
-    locked_fd = fd;
-    if (error) {
-        unlock();
-        unlink(new);
-    }
-    free(new);
-    return error;
-}
-
 /* Lists those of the 'n' 'ports' that are down, if that is a change. */
 void
 down_list_update(const struct port *const ports[], size_t n)
@@ -91,7 +61,13 @@ down_list_update(const struct port *const ports[], size_t n)
     ds_destroy(&written);
     written = ds;
 
-    int error = replace_file();
+    int fd = -1;
+    const struct file_replace_options options = { .mode = 0644,
+                                                  .locked_fdp = &fd };
+    int error = file_replace(path, written.string, written.length, &options);
+
+    unlock();
+    locked_fd = fd;
     if (error) {
         static struct vlog_rate_limit rl = VLOG_RATE_LIMIT_INIT(1, 1);
 

@@ -7,11 +7,11 @@
 
 #include <dirent.h>
 #include <errno.h>
-#include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
+#include "common/file-replace.h"
 #include "openvswitch/json.h"
 #include "openvswitch/shash.h"
 #include "openvswitch/vlog.h"
@@ -37,6 +37,7 @@ VLOG_DEFINE_THIS_MODULE(pvrdma_port_memory);
 #define VERSION_KEY "version"
 #define VM "vm"
 
+static const struct file_replace_options private = { .mode = 0600 };
 static const char *base_dir;
 
 /* From now on the files are in 'dir', which must stay. */
@@ -113,30 +114,6 @@ port_memory_load(const char *port, struct port_memory *memory)
     free(path);
 }
 
-/* Writes 'text' to 'path' as a whole.  Returns 0 or a positive errno. */
-static int
-write_file(const char *path, const char *text)
-{
-    char *new = xasprintf("%s.new", path);
-    int fd = open(new, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW,
-                  0600);
-    int error = fd < 0 ? errno : 0;
-
-    if (!error) {
-        ssize_t n = write(fd, text, strlen(text));
-        error = n < 0 ? errno : n < strlen(text) ? ENOSPC : 0;
-        close(fd);
-    }
-    if (!error && rename(new, path)) {
-        error = errno;
-    }
-    if (error) {
-        unlink(new);
-    }
-    free(new);
-    return error;
-}
-
 /* Keeps '*memory' for the next agent.  Returns 0 or a positive errno. */
 int
 port_memory_save(const char *port, const struct port_memory *memory)
@@ -184,7 +161,7 @@ port_memory_save(const char *port, const struct port_memory *memory)
                                    ETH_ADDR_ARGS(memory->companion_mac));
         }
         char *text = json_to_string(json, JSSF_SORT);
-        error = write_file(path, text);
+        error = file_replace(path, text, strlen(text), &private);
         free(text);
         json_destroy(json);
     } else if (unlink(path) && errno != ENOENT) {
@@ -216,7 +193,7 @@ port_memory_mark(void)
 {
     char *path = path_of(MARK);
     char *text = xasprintf("{\"" VERSION_KEY "\":%d}", PORT_MEMORY_VERSION);
-    int error = write_file(path, text);
+    int error = file_replace(path, text, strlen(text), &private);
 
     if (error) {
         VLOG_WARN("%s: %s (the next agent will take its start for an upgrade: "
