@@ -31,6 +31,8 @@ libpvrdma_settings_la_SOURCES = \
 	lib/base/installed.c \
 	lib/base/installed.h \
 	lib/base/text.c \
+	vswitchd-plugin/common/common-name.c \
+	vswitchd-plugin/common/common-name.h \
 	vswitchd-plugin/common/control-socket.c \
 	vswitchd-plugin/common/control-socket.h \
 	vswitchd-plugin/common/data-probe.c \

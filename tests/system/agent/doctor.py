@@ -150,7 +150,14 @@ def test_cluster():
 
     Path("empty").touch()
     empty = os.path.abspath("empty")
+
+    # Open vSwitch takes this name in UTF-16 for an empty one.
+    wide = os.path.abspath("wide.pem")
+    Path("wide.cnf").write_text("[req]\nstring_mask = MASK:0x800\n", "ascii")
+    on("h1", "openssl", "req", "-x509", "-config", os.path.abspath("wide.cnf"),
+       "-key", mine[0], "-subj", "/CN=h1", "-out", wide)
     for keys, words in ((other, 'names "h2", but this host is "h1"'),
+                        ([mine[0], wide, wide], 'names "", but'),
                         (other[:1] + mine[1:], "is not the key of"),
                         (mine[:2] + other[1:2], "is not valid under"),
                         ([empty] + mine[1:], "holds no"),

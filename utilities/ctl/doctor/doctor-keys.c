@@ -20,6 +20,7 @@
 #endif
 
 #include "base/text.h"
+#include "common/common-name.h"
 #include "common/expiry.h"
 #include "common/host-keys.h"
 #include "ctl/base/probe.h"
@@ -51,48 +52,15 @@ verify(X509 *cert, const char *ca_file)
     return problem;
 }
 
-/* Returns the common name in 'cert', without the " id:..." of ovs-pki.  The
- * caller frees it. */
-static char *
-get_name(X509 *cert)
-{
-    const X509_NAME *subject = X509_get_subject_name(cert);
-    int i = X509_NAME_get_index_by_NID(CONST_CAST(X509_NAME *, subject),
-                                       NID_commonName, -1);
-    unsigned char *utf8 = NULL;
-    int n = i < 0 ? -1 : ASN1_STRING_to_UTF8(
-        &utf8, X509_NAME_ENTRY_get_data(X509_NAME_get_entry(subject, i)));
-    char *name = n > 0 ? xmemdup0((char *) utf8, n) : xstrdup("");
-    char *id = strstr(name, " id:");
-
-    if (id) {
-        *id = '\0';
-    }
-    OPENSSL_free(utf8);
-    return name;
-}
-
-/* Returns the name in the file 'certificate', malloc()ed, or NULL. */
-char *
-doctor_read_common_name(const char *certificate)
-{
-    BIO *bio = BIO_new_file(certificate, "r");
-    X509 *cert = bio ? PEM_read_bio_X509(bio, NULL, NULL, NULL) : NULL;
-    char *name = cert ? get_name(cert) : NULL;
-
-    X509_free(cert);
-    BIO_free(bio);
-    return name;
-}
-
 static void
 check_certificate(struct doctor *doctor, X509 *cert, const char *cert_file,
                   const char *ca_file)
 {
     const char *problem = verify(cert, ca_file);
-    char *name = get_name(cert);
     struct expiry_chain chain;
+    char *name = NULL;
 
+    common_name_read(cert_file, &name);
     expiry_read(cert_file, ca_file, &chain);
 
     char *state = expiry_format(&chain.leaf);
@@ -105,11 +73,11 @@ check_certificate(struct doctor *doctor, X509 *cert, const char *cert_file,
         doctor_report(doctor, DOCTOR_FAIL, "keys", NEW_KEY,
                       "%s is not valid under %s: %s", cert_file, ca_file,
                       problem);
-    } else if (strcmp(name, doctor->host)) {
+    } else if (!nullable_string_is_equal(name, doctor->host)) {
         doctor_report(doctor, DOCTOR_FAIL, "keys",
                       "set external_ids:system-id to the certificate's name, "
                       "or " NEW_KEY, "%s names \"%s\", but this host is "
-                      "\"%s\"", cert_file, name, doctor->host);
+                      "\"%s\"", cert_file, name ? name : "", doctor->host);
     } else {
         doctor_report(doctor,
                       expiry_get_remaining_s(&chain.leaf) < EXPIRY_WARNING_S
@@ -156,12 +124,6 @@ check_contents(struct doctor *doctor, const char *key_file,
     BIO_free(key_bio);
 }
 #else
-char *
-doctor_read_common_name(const char *certificate OVS_UNUSED)
-{
-    return NULL;
-}
-
 static void
 check_contents(struct doctor *doctor, const char *key_file,
                const char *cert_file OVS_UNUSED,

@@ -110,7 +110,6 @@ void doctor_report(struct doctor *, enum doctor_status, const char *check,
 bool doctor_find_keys(const struct json *root, const struct json *ssl,
                       struct doctor_keys *);
 void doctor_check_keys(struct doctor *);
-char *doctor_read_common_name(const char *certificate);
 bool doctor_check_expiry(struct doctor *, const struct expiry_chain *,
                          const char *owner, const char *remedy);
 void doctor_fetch_expiry(struct doctor *, const char *target,

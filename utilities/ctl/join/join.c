@@ -17,6 +17,7 @@
 
 #include "agent/config/host-config.h"
 #include "base/text.h"
+#include "common/common-name.h"
 #include "common/host-keys.h"
 #include "common/value.h"
 #include "ctl/base/pvctl-options.h"
@@ -126,9 +127,10 @@ choose_keys(struct join *j)
 static bool
 overrides_ssl(const struct join *j, const char *certificate)
 {
-    char *name = doctor_read_common_name(certificate);
     const char *id = smap_get_def(&j->host.ids, JOIN_NAME, "");
-    bool overrides = !j->old_remote[0] && nullable_string_is_equal(name, id);
+    char *name = NULL;
+    bool overrides = !j->old_remote[0] && !common_name_read(certificate, &name)
+                     && !strcmp(name, id);
 
     free(name);
     return overrides;
@@ -175,7 +177,7 @@ choose_name(struct join *j)
     }
     j->name = own[0] ? xstrdup(own) : nullable_xstrdup(wanted);
     if (!j->name && pvctl_options.certificate) {
-        j->name = doctor_read_common_name(pvctl_options.certificate);
+        common_name_read(pvctl_options.certificate, &j->name);
     }
     if (!j->name) {
         j->name = join_host_get_name(&j->host);

@@ -6,16 +6,10 @@
 #include "agent/config/certificate.h"
 
 #include <errno.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#ifdef HAVE_OPENSSL
-#include <openssl/err.h>
-#include <openssl/pem.h>
-#include <openssl/x509.h>
-#endif
-
+#include "common/common-name.h"
 #include "common/expiry.h"
 #include "common/host-keys.h"
 #include "openvswitch/vlog.h"
@@ -34,58 +28,31 @@ static struct expiry_chain chain;       /* Of these. */
 static char *flaw;              /* What is wrong at any time, or NULL. */
 static char *problem;           /* As last returned. */
 
-#ifdef HAVE_OPENSSL
-/* Returns what is wrong with 'cert', from 'file', malloc()ed, or NULL. */
-static char *
-examine(const X509 *cert, const char *file, const char *host_name)
-{
-    char name[256] = "";
-
-    X509_NAME_get_text_by_NID(X509_get_subject_name(cert), NID_commonName,
-                              name, sizeof name);
-
-    /* ovs-pki appends an id, which Open vSwitch ignores. */
-    char *id = strstr(name, " id:");
-    if (id) {
-        *id = '\0';
-    }
-    if (strcmp(name, host_name) != 0) {
-        return xasprintf("the certificate %s is for \"%s\", but "
-                         "external_ids:system-id is \"%s\", " REFUSED ": set "
-                         "system-id to the certificate's name, or issue one "
-                         "with the CN \"%s\"", file, name, host_name,
-                         host_name);
-    }
-    return NULL;
-}
-
+/* Returns what is wrong with the certificate 'file', malloc()ed, or NULL. */
 static char *
 find_problem(const char *file, const char *host_name)
 {
-    FILE *stream = fopen(file, "re");
+    char *name = NULL;
+    int error = common_name_read(file, &name);
 
-    if (!stream) {
+    if (error == ENOSYS) {
+        return xasprintf("the certificate %s cannot be used: build Open "
+                         "vSwitch with OpenSSL", file);
+    } else if (error == EBADMSG) {
+        return xasprintf("%s has no certificate in PEM format: " SEE_SETTING,
+                         file);
+    } else if (error) {
         return xasprintf("the certificate %s cannot be read (%s), " REFUSED
-                         ": " SEE_SETTING, file, ovs_strerror(errno));
+                         ": " SEE_SETTING, file, ovs_strerror(error));
     }
 
-    X509 *cert = PEM_read_X509(stream, NULL, NULL, NULL);
-    char *found = (cert ? examine(cert, file, host_name)
-                   : xasprintf("%s has no certificate in PEM format: "
-                               SEE_SETTING, file));
-    X509_free(cert);
-    ERR_clear_error();
-    fclose(stream);
+    char *found = !strcmp(name, host_name) ? NULL : xasprintf(
+        "the certificate %s is for \"%s\", but external_ids:system-id is "
+        "\"%s\", " REFUSED ": set system-id to the certificate's name, or "
+        "issue one with the CN \"%s\"", file, name, host_name, host_name);
+    free(name);
     return found;
 }
-#else
-static char *
-find_problem(const char *file, const char *host_name OVS_UNUSED)
-{
-    return xasprintf("the certificate %s cannot be used: build Open vSwitch "
-                     "with OpenSSL", file);
-}
-#endif
 
 /* Checks that 'file', unless it is NULL, identifies the host 'host_name'.
  * 'ca_file' may be NULL too. */
