@@ -271,7 +271,10 @@ utilities_pvrdma_ctl_SOURCES = \
 	vswitchd-plugin/agent/path/array-sources.c \
 	vswitchd-plugin/agent/path/path-rules.c \
 	vswitchd-plugin/agent/path/path-view.c \
-	vswitchd-plugin/agent/path/path.c
+	vswitchd-plugin/agent/path/path.c \
+	vswitchd-plugin/agent/rules/frame.c \
+	vswitchd-plugin/agent/rules/switch-ports.c \
+	vswitchd-plugin/agent/rules/trace-text.c
 utilities_pvrdma_ctl_LDFLAGS = $(AM_LDFLAGS) $(WRAP_SINKS) $(WRAP_CONNECT)
 utilities_pvrdma_ctl_LDADD = libpvrdma-idl.la libpvrdma-settings.la \
 	libpvrdma-vfio-user.la \

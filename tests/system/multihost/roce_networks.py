@@ -152,6 +152,27 @@ def test_rules():
         assert 'drop the RoCE packets' in doctor()
         add_flow(f'udp,nw_src={OWN},nw_dst={ARRAY},udp_dst=4791,actions=eth1')
         assert 'drop the RoCE packets to its tap' in doctor()
+
+        # A mirror's copy is not the packet.
+        vsctl('add-port dvs0 spy -- set Interface spy type=internal '
+              '-- --id=@p get Port spy -- --id=@m create Mirror name=m '
+              'select_all=true output_port=@p -- set Bridge dvs0 mirrors=@m')
+        assert 'drop the RoCE packets to its tap' in doctor()
+
+        # The other end of a patch port decides.
+        vsctl('add-br far -- set Bridge far datapath_type=netdev '
+              'fail_mode=secure -- add-port far back -- set Interface back '
+              'type=patch options:peer=on -- add-port dvs0 on '
+              '-- set Interface on type=patch options:peer=back')
+        out = f'udp,nw_src={OWN},nw_dst={ARRAY},udp_dst=4791,actions='
+        add_flow(out + 'on')
+        assert 'drop the RoCE packets from its tap' in doctor()
+
+        # The way back is unknown after a tag, or with state.
+        for actions in 'mod_vlan_vid:5', 'ct(commit)', 'learn(table=9)':
+            add_flow(f'{out}{actions},eth1')
+            assert 'drop the' not in doctor()
+        add_flow(out + 'eth1')
         add_flow(f'udp,nw_dst={OWN},actions={state()["tap"]}')
         assert 'drop the' not in doctor()
 

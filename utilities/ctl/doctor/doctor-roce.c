@@ -10,10 +10,13 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "agent/rules/switch-ports.h"
+#include "agent/rules/trace-text.h"
 #include "base/text.h"
 #include "common/ovs-compat.h"
 #include "ctl/base/probe.h"
 #include "ctl/doctor/doctor.h"
+#include "flow.h"
 #include "sset.h"
 #include "util.h"
 
@@ -234,6 +237,22 @@ format_flow(const struct json *port, int kind, long int nic)
                        f[1], own, f[2], peer);
 }
 
+/* Returns the malloc()ed answer of ovs-vswitchd to 'command', or NULL. */
+static char *
+ask_switch(const struct doctor *doctor, const char *command,
+           const char *params)
+{
+    struct probe probe;
+
+    probe_start_appctl(&probe, "ovs-vswitchd", command, params);
+    probe_run(&probe, 1, doctor->timeout_ms);
+
+    char *text = probe.result && probe.result->type == JSON_STRING
+                 ? xstrdup(json_string(probe.result)) : NULL;
+    probe_uninit(&probe);
+    return text;
+}
+
 /* Returns the malloc()ed text of the switch's trace of 'flow', or NULL.  It
  * ends at the connection tracker: ofproto/trace would go on, and under a
  * looping flow hang a switch before 3.1.5. */
@@ -244,35 +263,50 @@ trace_flow(const struct doctor *doctor, const char *bridge, const char *flow)
                                             json_string_create(flow),
                                             json_string_create("table"));
     char *params = json_to_string(args, 0);
-    struct probe probe;
+    char *text = ask_switch(doctor, "ofproto/trace-packet-out", params);
 
-    probe_start_appctl(&probe, "ovs-vswitchd", "ofproto/trace-packet-out",
-                       params);
-    probe_run(&probe, 1, doctor->timeout_ms);
-
-    char *text = probe.result && probe.result->type == JSON_STRING
-                 ? xstrdup(json_string(probe.result)) : NULL;
-    char *forks = text ? strstr(text, "\n====") : NULL;
-    if (forks) {
-        *forks = '\0';
-    }
-    probe_uninit(&probe);
     json_destroy(args);
     free(params);
     return text;
 }
 
-/* Returns the OpenFlow port to which the rules in 'trace' send a frame, or 0.
- * The way back can be traced only if they keep no state and change no tag. */
-static long int
-find_output(const char *trace)
+/* Does the frame leave the switch in 'trace', or go on beyond its end? */
+static bool
+is_forwarded(const struct trace_text *trace, const struct switch_ports *ports)
 {
-    static const char action[] = "  output:";
-    const char *found = strstr(trace, action);
+    for (size_t i = 0; i < trace->n_events && !trace->has_failed; i++) {
+        const struct trace_event *e = &trace->events[i];
+        const struct switch_port *out = switch_ports_find(ports, e->bridge,
+                                                          e->port);
 
-    return found && !strstr(trace, "ct(") && !strstr(trace, "learn(")
-           && !strstr(trace, "push_vlan") && !strstr(trace, "tunnel")
-           ? strtol(found + strlen(action), NULL, 10) : 0;
+        if (e->type == TRACE_OUTPUT
+            ? !out || !out->peer[0]
+            : e->type != TRACE_BRIDGE && e->type != TRACE_ABSENT
+              && e->type != TRACE_BLOCKED) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Returns the OpenFlow port to which the rules in 'trace' send a frame, or 0.
+ * The way back can be traced only if they keep no state and add no tag. */
+static long int
+find_output(const struct trace_text *trace, const struct switch_ports *ports)
+{
+    for (size_t i = 0; i < trace->n_events && !trace->keeps_state; i++) {
+        const struct trace_event *e = &trace->events[i];
+        const struct switch_port *out = switch_ports_find(ports, e->bridge,
+                                                          e->port);
+
+        if (e->type == TRACE_OUTPUT && e->is_first_bridge) {
+            return out && out->kind != SWITCH_PORT_TUNNEL
+                   && out->ofport != OFPP_LOCAL
+                   && !frame_get_vlan(&e->headers.real)
+                   ? ofp_to_u16(out->ofport) : 0;
+        }
+    }
+    return 0;
 }
 
 /* Traces the frame that format_flow() makes of 'port', 'kind' and '*nicp', and
@@ -281,16 +315,26 @@ static bool
 check_flow(struct doctor *doctor, const struct json *port, int kind,
            long int *nicp)
 {
+    const struct switch_ports *ports = doctor->switch_ports;
     const char *bridge = probe_get_string(port, "bridge");
     const char *name = probe_get_string(port, "port");
     char *flow = format_flow(port, kind, *nicp);
-    char *trace = trace_flow(doctor, bridge, flow);
-    bool passes = trace && (!strstr(trace, "Datapath actions: drop")
-                            || strstr(trace, "  NORMAL\n"));
+    char *text = ports ? trace_flow(doctor, bridge, flow) : NULL;
+    struct trace_text trace;
 
+    /* Of the headers only the tag is looked at, and the frame has none. */
+    trace_text_parse(text ? text : "", &(struct trace_headers) { }, ports,
+                     &trace);
+
+    bool passes = is_forwarded(&trace, ports);
     if (passes) {
-        *nicp = find_output(trace);
-    } else if (trace) {
+        *nicp = find_output(&trace, ports);
+    } else if (!trace.actions || trace.is_incomplete) {
+        doctor->no_traces = !trace.actions;
+        doctor_report(doctor, DOCTOR_SKIP, "roce", NULL,
+                      "%s: ovs-vswitchd does not trace the tap's frames%s",
+                      name, trace.actions ? " to their end" : "");
+    } else {
         char *remedy = xasprintf("add flows for both directions; see "
                                  "\"ovs-appctl ofproto/trace %s %s\"",
                                  SHELL_WORD(bridge), SHELL_WORD(flow));
@@ -301,13 +345,9 @@ check_flow(struct doctor *doctor, const struct json *port, int kind,
                       kind == PACKET ? "RoCE packets" : "address resolution",
                       *nicp ? "to" : "from");
         free(remedy);
-    } else {
-        doctor->no_traces = true;
-        doctor_report(doctor, DOCTOR_SKIP, "roce", NULL,
-                      "%s: ovs-vswitchd does not trace the tap's frames",
-                      name);
     }
-    free(trace);
+    trace_text_uninit(&trace);
+    free(text);
     free(flow);
     return passes;
 }
@@ -317,7 +357,14 @@ static void
 check_rules(struct doctor *doctor, const struct json *port)
 {
     bool passes = !doctor->no_traces;
+    char *show = passes && !doctor->switch_ports
+                 ? ask_switch(doctor, "dpif/show", "[]") : NULL;
 
+    if (show) {
+        doctor->switch_ports = xmalloc(sizeof *doctor->switch_ports);
+        switch_ports_init(doctor->switch_ports, show);
+        free(show);
+    }
     for (int kind = 0; passes && kind < N_TRACES; kind++) {
         long int nic = 0;
 

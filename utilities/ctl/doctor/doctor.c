@@ -12,6 +12,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "agent/rules/switch-ports.h"
 #include "common/escape.h"
 #include "common/host-keys.h"
 #include "common/host-names.h"
@@ -348,6 +349,10 @@ finish(struct doctor *doctor, struct probe probes[N_LOCAL_PROBES])
     print_findings(doctor->findings, pvctl_wants_json());
     for (size_t i = 0; i < N_LOCAL_PROBES; i++) {
         probe_uninit(&probes[i]);
+    }
+    if (doctor->switch_ports) {
+        switch_ports_uninit(doctor->switch_ports);
+        free(doctor->switch_ports);
     }
     shash_destroy_free_data(&doctor->clocks);
     sset_destroy(&doctor->listed);

@@ -91,6 +91,7 @@ struct doctor {
     bool keys_closed;           /* This user may not read the host's keys. */
     bool has_vm;                /* A checked port has a VM's device. */
     bool no_traces;             /* ofproto/trace has failed once. */
+    struct switch_ports *switch_ports;  /* NULL before the first trace. */
     struct shash clocks;        /* Of doctor-clocks.c, by host. */
     struct json *findings;      /* An array with an object for each line. */
     bool failed;                /* A finding has DOCTOR_FAIL. */

@@ -350,6 +350,8 @@ read_action(struct parser *p, const char *action)
     place_action(p, action);
     p->event = NO_EVENT;
     top(p)->is_at_normal = !strcmp(action, "NORMAL");
+    p->trace->keeps_state |= !top(p)->is_copy && (after(action, "ct(")
+                                                  || after(action, "learn("));
 
     if (find_output(action) != OFPP_NONE) {
         add_output(p, find_output(action));

@@ -16,7 +16,7 @@
  * are followed here.  walk.c believes an output or a fork only if the
  * datapath's actions have it too, with the same headers.
  *
- * Place: walk.c.  Pure.
+ * Place: walk.c, and "pvrdma-ctl doctor".  Pure.
  *
  * Trust: the text is the local ovs-vswitchd's, of any version. */
 
@@ -75,6 +75,7 @@ struct trace_text {
     const char *actions;        /* After "Datapath actions: ", or NULL. */
     uint32_t hash_mask;         /* The bits of dp_hash that have counted. */
     bool has_failed;            /* The switch would drop the packet. */
+    bool keeps_state;           /* The packet meets ct() or learn(). */
     bool lacks_stack;           /* An action has popped an empty stack. */
     bool is_incomplete;         /* 'events' lacks some. */
 };
