@@ -15,9 +15,10 @@ struct channel *channel_alloc(const uint8_t uuid[TICKET_ID_SIZE],
                               uint64_t shm_size);
 void channel_set_end(struct channel *, int side, struct session *);
 void channel_account(struct channel *, int side, bool add);
-char *channel_check_limits(const struct port *, uint64_t shm_size);
+char *channel_check_limits(const struct port *, uint64_t shm_size,
+                           enum channel_limit *);
 char *channel_check_peer(const struct session *, const uint8_t peer_gid[16],
-                         uint64_t shm_size);
+                         uint64_t shm_size, enum channel_limit *);
 void channel_make_ticket(const struct channel *, int side,
                          struct port_ticket *);
 void channel_send(struct channel *, int side, const int fds[], size_t n_fds);

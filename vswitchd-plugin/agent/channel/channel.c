@@ -181,45 +181,62 @@ check_shm(const struct port *port, uint64_t shm_size)
     return NULL;
 }
 
+/* Returns 'problem'.  Stores 'limit' in '*limitp' if neither is NULL. */
+static char *
+blame(enum channel_limit limit, enum channel_limit *limitp, char *problem)
+{
+    if (problem && limitp) {
+        *limitp = limit;
+    }
+    return problem;
+}
+
 /* Returns NULL, or a malloc()ed sentence if 'port' can have no further channel
- * with 'shm_size' bytes of shared memory. */
+ * with 'shm_size' bytes of shared memory.  '*limitp' then gets the cause,
+ * unless 'limitp' is NULL. */
 char *
-channel_check_limits(const struct port *port, uint64_t shm_size)
+channel_check_limits(const struct port *port, uint64_t shm_size,
+                     enum channel_limit *limitp)
 {
     if (port->n_channels >= port->options.max_channels) {
-        return xasprintf("%s has as many channels as its max-channels (%"
-                         PRIu32") allows", port->name,
-                         port->options.max_channels);
+        return blame(CHANNEL_LIMIT_COUNT, limitp,
+                     xasprintf("%s has as many channels as its max-channels (%"
+                               PRIu32") allows", port->name,
+                               port->options.max_channels));
     }
-    return check_shm(port, shm_size);
+    return blame(CHANNEL_LIMIT_SHM, limitp, check_shm(port, shm_size));
 }
 
 /* The same for a new channel between 's' and 'peer_gid'. */
 char *
 channel_check_peer(const struct session *s, const uint8_t peer_gid[16],
-                   uint64_t shm_size)
+                   uint64_t shm_size, enum channel_limit *limitp)
 {
     return session_has_room(s, peer_gid)
-           ? channel_check_limits(s->port, shm_size)
-           : xstrdup(CHANNEL_FLOODED);
+           ? channel_check_limits(s->port, shm_size, limitp)
+           : blame(CHANNEL_LIMIT_FLOOD, limitp, xstrdup(CHANNEL_FLOODED));
 }
 
-/* Returns what a guest is told of 'problem', a sentence of this module about a
- * channel that could not be made: the limit, but not the name of a port. */
+/* Returns what a guest is told of 'limit'.  It names no port. */
 const char *
-channel_problem_for_guest(const char *problem)
+channel_limit_for_guest(enum channel_limit limit)
 {
-    return strstr(problem, "its max-channels (")
-           ? PORT_REASON_NO_ROOM "; raise options:max-channels of this port "
-             "or the peer's"
-           : strstr(problem, "its max-shm (")
-           ? PORT_REASON_NO_ROOM "; raise options:max-shm of this port or the "
-             "peer's"
-           : strstr(problem, "the host cannot make")
-           ? PORT_REASON_NO_ROOM "; raise the descriptor or memory limit of "
-             "ovs-pvrdmad (LimitNOFILE=)"
-           : !strcmp(problem, CHANNEL_FLOODED) ? CHANNEL_FLOODED
-           : CHANNEL_NO_ROOM;
+    switch (limit) {
+    case CHANNEL_LIMIT_COUNT:
+        return PORT_REASON_NO_ROOM "; raise options:max-channels of this port "
+               "or the peer's";
+    case CHANNEL_LIMIT_SHM:
+        return PORT_REASON_NO_ROOM "; raise options:max-shm of this port or "
+               "the peer's";
+    case CHANNEL_LIMIT_AGENT:
+        return PORT_REASON_NO_ROOM "; raise the descriptor or memory limit of "
+               "ovs-pvrdmad (LimitNOFILE=)";
+    case CHANNEL_LIMIT_FLOOD:
+        return CHANNEL_FLOODED;
+    case CHANNEL_LIMIT_OTHER:
+    default:
+        return CHANNEL_NO_ROOM;
+    }
 }
 
 /* Adds the channel's costs to the port of end 'side', or takes them away.  A
@@ -398,10 +415,12 @@ make_fds(uint64_t shm_size, int *memfd, int doorbell[2])
  * sessions[0] first.  The order is that of their sides, and 'gids' are those
  * that led to it.
  *
- * Returns NULL, or a malloc()ed sentence that says why there is none. */
+ * Returns NULL, or a malloc()ed sentence that says why there is none.
+ * '*limitp' then gets the cause, unless 'limitp' is NULL. */
 char *
 channel_get(struct session *const sessions[2], const uint8_t *const gids[2],
-            enum port_path path, struct channel **cp)
+            enum port_path path, struct channel **cp,
+            enum channel_limit *limitp)
 {
     uint64_t shm_size = path == PORT_PATH_TCP
                         ? 0 : choose_shm_size(sessions[0], sessions[1]);
@@ -413,7 +432,8 @@ channel_get(struct session *const sessions[2], const uint8_t *const gids[2],
         return NULL;
     }
     for (int i = 0; i < 2; i++) {
-        char *problem = channel_check_peer(sessions[i], gids[!i], shm_size);
+        char *problem = channel_check_peer(sessions[i], gids[!i], shm_size,
+                                           limitp);
         if (problem) {
             return problem;
         }
@@ -421,8 +441,9 @@ channel_get(struct session *const sessions[2], const uint8_t *const gids[2],
     int error = (shm_size ? make_fds(shm_size, &memfd, pair)
                  : guest_pair_create(pair));
     if (error) {
-        return xasprintf("the host cannot make a channel: %s",
-                         ovs_strerror(error));
+        return blame(CHANNEL_LIMIT_AGENT, limitp,
+                     xasprintf("the host cannot make a channel: %s",
+                               ovs_strerror(error)));
     }
 
     uuid_generate(&uuid);
@@ -586,7 +607,7 @@ channel_resume(struct session *s, const struct ticket_body *body,
     /* A channel within one port costs it once. */
     const struct session *other = c ? c->ends[!side].session : NULL;
     char *problem = (other && other->port == s->port ? NULL
-                     : channel_check_limits(s->port, body->shm_size));
+                     : channel_check_limits(s->port, body->shm_size, NULL));
     if (problem) {
         VLOG_INFO("%s", problem);
         free(problem);

@@ -112,9 +112,18 @@ channel_tell(const struct channel *c, int side, const struct port_msg_hdr *msg,
                      msg->size, fds, n_fds);
 }
 
+/* What has kept a channel from being made. */
+enum channel_limit {
+    CHANNEL_LIMIT_OTHER,        /* No limit of this host. */
+    CHANNEL_LIMIT_COUNT,        /* A port's max-channels. */
+    CHANNEL_LIMIT_SHM,          /* A port's max-shm. */
+    CHANNEL_LIMIT_AGENT,        /* The agent's descriptors or memory. */
+    CHANNEL_LIMIT_FLOOD,        /* The messages that wait for a session. */
+};
+
 char *channel_get(struct session *const sessions[2],
                   const uint8_t *const gids[2], enum port_path,
-                  struct channel **);
+                  struct channel **, enum channel_limit *);
 int channel_resume(struct session *, const struct ticket_body *,
                    uint16_t flags, struct channel **);
 session_handler channel_handle_want_lane;
@@ -187,6 +196,6 @@ void channel_note_change(void);
 #define CHANNEL_NO_ROOM \
     PORT_REASON_NO_ROOM "; raise options:max-channels and max-shm of this " \
     "port or the peer's"
-const char *channel_problem_for_guest(const char *problem);
+const char *channel_limit_for_guest(enum channel_limit);
 
 #endif /* agent/channel/channel.h */

@@ -208,13 +208,13 @@ far_channel_put(const struct channel *c, struct json *json)
 }
 
 /* Makes a channel of 'path' between 's', by its 'gid', and 'end', and begins
- * to open it.  Returns NULL, or a malloc()ed sentence that says why there is
- * none. */
+ * to open it.  Returns as far_channel_get(). */
 static char *
 far_channel_open(struct session *s, const uint8_t gid[16],
-                 const struct far_end *end, enum port_path path)
+                 const struct far_end *end, enum port_path path,
+                 enum channel_limit *limitp)
 {
-    char *problem = channel_check_peer(s, end->gid, 0);
+    char *problem = channel_check_peer(s, end->gid, 0, limitp);
     struct uuid uuid;
 
     if (problem) {
@@ -237,11 +237,12 @@ far_channel_open(struct session *s, const uint8_t gid[16],
  * stores it in '*cp'; NULL if there is none yet.  Then it is asked for, and
  * the observer hears when it is open.  A host that does not drive may ask only
  * for path tcp.  Returns NULL, or a malloc()ed sentence that says why there
- * can be none. */
+ * can be none.  If the cause is a limit of this host, '*limitp' gets it,
+ * unless 'limitp' is NULL. */
 char *
 far_channel_get(struct session *s, const uint8_t gid[16],
                 const struct far_end *end, enum port_path path,
-                struct channel **cp)
+                struct channel **cp, enum channel_limit *limitp)
 {
     struct channel *c = far_channel_find(s, end->host, end->session, path);
 
@@ -249,7 +250,7 @@ far_channel_get(struct session *s, const uint8_t gid[16],
     if (c) {
         return NULL;
     } else if (far_channel_drives(end->host)) {
-        return far_channel_open(s, gid, end, path);
+        return far_channel_open(s, gid, end, path, limitp);
     }
     struct json *json = json_object_create();
     put_ends(json, s, gid, end->session, end->gid);
@@ -656,7 +657,7 @@ accept_channel(const char *host, const struct json *params,
     if (*reasonp) {
         return NULL;
     }
-    char *problem = channel_check_peer(e.session, e.far.gid, 0);
+    char *problem = channel_check_peer(e.session, e.far.gid, 0, NULL);
     if (problem) {
         VLOG_INFO_RL(&rl, "%s", problem);
         free(problem);
@@ -689,7 +690,7 @@ far_channel_handle_want(const char *host, const struct json *params)
                                             PORT_PATH_TCP)) {
         char *problem = (has_room(e.session)
                          ? far_channel_open(e.session, e.gid, &e.far,
-                                            PORT_PATH_TCP)
+                                            PORT_PATH_TCP, NULL)
                          : xstrdup("others want no more of the port"));
         if (problem) {
             VLOG_INFO_RL(&rl, "%s: no channel for datagrams: %s",

@@ -35,6 +35,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#include "agent/channel/channel.h"
 #include "agent/channel/far-held.h"
 #include "agent/path/path.h"
 #include "agent/peer/far-json.h"
@@ -47,7 +48,7 @@ struct channel *far_channel_find(const struct session *, const char *host,
                                  enum port_path);
 char *far_channel_get(struct session *, const uint8_t gid[16],
                       const struct far_end *, enum port_path,
-                      struct channel **);
+                      struct channel **, enum channel_limit *);
 struct session *far_find_session(const uint8_t id[TICKET_ID_SIZE]);
 void far_channel_tell_gids(void);
 void far_channel_tell_of_host(struct channel *);

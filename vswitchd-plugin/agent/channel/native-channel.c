@@ -71,7 +71,7 @@ native_offer(struct session *s)
         || !uplinks_get_active(s->port->bridge)) {
         return;
     }
-    char *problem = channel_check_limits(s->port, 0);
+    char *problem = channel_check_limits(s->port, 0, NULL);
     if (problem) {
         VLOG_INFO_RL(&rl, "%s: not in native mode: %s", s->port->name,
                      problem);

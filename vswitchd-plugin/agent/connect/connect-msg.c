@@ -10,6 +10,7 @@
 #include <sys/socket.h>
 
 #include "agent/channel/channel.h"
+#include "agent/connect/wish-answer.h"
 #include "agent/connect/wish.h"
 #include "agent/port/lease.h"
 #include "agent/port/outdated.h"
@@ -121,7 +122,7 @@ connect_handle_connect(struct session *s, const struct port_msg_hdr *hdr,
     w->qp_type = msg->qp_type;
     w->is_kernels = msg->hdr.flags & PORT_CONNECT_KERNEL;
     if (wish_is(w, BINDING_RESUMING)) {
-        w->reason[0] = '\0';
+        wish_set_reason(w, "%s", "");
     }
     if (actions & BINDING_EVALUATE) {
         connect_evaluate(w, true);

@@ -99,16 +99,15 @@ join_both(struct wish *first, struct wish *second, const struct channel *c,
 }
 
 /* Finds or makes the channel of 'path' between 'a' and 'b', in this order, and
- * stores it in '*cp'.  Returns NULL or a malloc()ed sentence that says why
- * there is none. */
+ * stores it in '*cp'.  Returns as channel_get(). */
 static char *
 get_channel(struct wish *a, struct wish *b, enum port_path path,
-            struct channel **cp)
+            struct channel **cp, enum channel_limit *limitp)
 {
     struct session *const sessions[2] = { a->session, b->session };
     const uint8_t *const gids[2] = { a->gid, b->gid };
 
-    return channel_get(sessions, gids, path, cp);
+    return channel_get(sessions, gids, path, cp, limitp);
 }
 
 /* Binds 'w' and 'target', which name each other.  All messages are queued
@@ -123,15 +122,16 @@ bind_wishes(struct wish *w, struct wish *target,
     /* Within one process there is nothing that a switch could move. */
     enum port_path path = (first->session == second->session
                            ? PORT_PATH_MEMCPY : d->path);
+    enum channel_limit limit = CHANNEL_LIMIT_OTHER;
     struct channel *c;
-    char *problem = get_channel(first, second, path, &c);
+    char *problem = get_channel(first, second, path, &c, &limit);
 
     if (problem) {
         wish_answer(first, PORT_ANSWER_REFUSED, first == w,
-                    channel_problem_for_guest(problem), problem);
+                    channel_limit_for_guest(limit), problem);
         if (second != first) {
             wish_answer(second, PORT_ANSWER_REFUSED, second == w,
-                        channel_problem_for_guest(problem), problem);
+                        channel_limit_for_guest(limit), problem);
         }
         wish_set_no_room(first, true);
         wish_set_no_room(second, true);
@@ -159,7 +159,7 @@ move_pair(struct wish *w, const struct path_decision *d)
     const char *old = port_path_name(w->channel->path);
     struct wish *peer = w->peer;
     struct channel *c;
-    char *problem = get_channel(w, peer, d->path, &c);
+    char *problem = get_channel(w, peer, d->path, &c, NULL);
 
     wish_set_no_room(w, problem != NULL);
     if (problem) {

@@ -75,7 +75,7 @@ get_channel(struct wish *w, enum port_path path)
 
     memcpy(end.session, w->channel->far->session, sizeof end.session);
     memcpy(end.gid, w->peer_gid, sizeof end.gid);
-    char *problem = far_channel_get(w->session, w->gid, &end, path, &c);
+    char *problem = far_channel_get(w->session, w->gid, &end, path, &c, NULL);
     if (problem) {
         VLOG_INFO_RL(&rl, "%s qp 0x%x stays: %s", w->session->port->name,
                      w->qpn, problem);
@@ -124,7 +124,7 @@ far_move_pair(struct wish *w, const struct path_decision *d)
     }
     if (path == PORT_PATH_NONE
         || !path_is_at(d->dst, w->far_host, w->far_port)) {
-        if (!strncmp(w->reason, DELAYED, strlen(DELAYED))) {
+        if (w->shows_delay) {
             wish_set_reason(w, "%s", w->rule ? w->rule : "");
         }
         return false;
@@ -135,6 +135,7 @@ far_move_pair(struct wish *w, const struct path_decision *d)
 
         wish_set_reason(w, DELAYED "%s%s", problem ? "; " : "",
                         problem ? problem : "");
+        w->shows_delay = true;
         return true;
     }
     if (path == PORT_PATH_TCP && !w->channel->hca->stale

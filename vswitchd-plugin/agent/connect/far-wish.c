@@ -478,14 +478,16 @@ open_and_bind(struct wish *w, const struct far_wish *fw, bool asked)
                         && (d.path == PORT_PATH_TCP
                             || uplink_proof_get_state(fw->bridge, fw->end.host)
                                != UPLINK_PROOF_PASSED);
+    enum channel_limit limit = CHANNEL_LIMIT_OTHER;
     struct channel *c;
     char *problem = far_channel_get(w->session, w->gid, &fw->end,
-                                    by_endpoints ? PORT_PATH_TCP : d.path, &c);
+                                    by_endpoints ? PORT_PATH_TCP : d.path, &c,
+                                    &limit);
     if (c && !(by_endpoints && awaits_uplinks(w, fw, c, &d, asked))) {
         far_binding_send_for(w, "bind", c, fw->binding);
     } else if (problem) {
         wish_answer(w, PORT_ANSWER_REFUSED, asked,
-                    channel_problem_for_guest(problem), problem);
+                    channel_limit_for_guest(limit), problem);
         wish_set_no_room(w, true);
         free(problem);
     } else if (!c) {

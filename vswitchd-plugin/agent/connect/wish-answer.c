@@ -31,6 +31,7 @@ wish_set_reason(struct wish *w, const char *format, ...)
     vsnprintf(reason, sizeof reason, format, args);
     va_end(args);
     text_copy(w->reason, reason, sizeof w->reason);
+    w->shows_delay = false;
 }
 
 /* Records that the switch refuses 'w' for 'reason', once for each wish. */

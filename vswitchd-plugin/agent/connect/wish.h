@@ -76,6 +76,7 @@ struct wish {
     uint32_t peer_hca_qpn;      /* ...and its peer's. */
     const char *rule;           /* That decided, a constant; may be NULL. */
     char reason[256];           /* For the operator. */
+    bool shows_delay;           /* 'reason' says that hca has to wait. */
 };
 
 struct wish *wish_create(struct session *, uint32_t qpn);

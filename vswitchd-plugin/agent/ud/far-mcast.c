@@ -212,7 +212,7 @@ channel_to(struct session *s, const struct far_end *m, bool *complete)
         return NULL;
     }
     char *problem = far_channel_get(s, s->port->id.gids[0], m, PORT_PATH_TCP,
-                                    &c);
+                                    &c, NULL);
     if (problem) {
         VLOG_INFO_RL(&rl, "%s: no channel to a group's member on host %s: %s",
                      s->port->name, m->host, problem);

@@ -102,7 +102,7 @@ get_channel(struct resolve *r)
     struct channel *c;
 
     char *problem = far_channel_get(r->session, port->id.gids[r->gid_index],
-                                    &r->far, PORT_PATH_TCP, &c);
+                                    &r->far, PORT_PATH_TCP, &c, NULL);
     if (problem) {
         history_add("%s: no channel for UD: %s", port->name, problem);
         answer(r, NULL, CHANNEL_NO_ROOM);

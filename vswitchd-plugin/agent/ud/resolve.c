@@ -259,10 +259,11 @@ resolve_get_channel(struct session *s, const uint8_t gid[16],
     }
     struct session *const sessions[2] = { s, target };
     const uint8_t *const gids[2] = { gid, target_gid };
+    enum channel_limit limit = CHANNEL_LIMIT_OTHER;
     char *problem = (!channel_may_cost(s, target)
                      ? xasprintf("%s has all the channels that it makes for "
                                  "others' UD", target->port->name)
-                     : channel_get(sessions, gids, path, &c));
+                     : channel_get(sessions, gids, path, &c, &limit));
     if (problem) {
         denials_add(&(struct denial) {
             .port = s->port,
@@ -270,7 +271,7 @@ resolve_get_channel(struct session *s, const uint8_t gid[16],
             .peer_gid = target_gid,
             .attempt = hash_2words(s->id, target->id),
         }, problem);
-        *reason = channel_problem_for_guest(problem);
+        *reason = channel_limit_for_guest(limit);
         free(problem);
         return NULL;
     }
