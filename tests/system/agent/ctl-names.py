@@ -153,6 +153,7 @@ def old_rows():
         done = try_ctl('export')
         assert not done.returncode and cause in done.stderr, done
         assert 'warning: export: line ' in done.stderr, done
+        assert 'nothing was changed' not in done.stderr, done
         ctl('switch-del s')
         if 'will refuse' in done.stderr:
             refused('apply -', cause, data=done.stdout)

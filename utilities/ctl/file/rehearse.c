@@ -101,12 +101,8 @@ compare(const struct ovsdb_idl *idl, const char *text)
 static char *
 describe_refusal(const char *error)
 {
-    const char *phrase = strstr(error, GUARD_REFUSAL);
-    size_t n = phrase ? (size_t) (phrase - error) : strlen(error);
-
-    return xasprintf("%.*s%s.  \"apply\" will refuse to restore this export: "
-                     "correct the database and export again", (int) n, error,
-                     phrase ? phrase + strlen(GUARD_REFUSAL) : "");
+    return xasprintf("%s.  \"apply\" will refuse to restore this export: "
+                     "correct the database and export again", error);
 }
 
 /* Returns NULL if 'text' restores, otherwise a malloc()ed sentence. */

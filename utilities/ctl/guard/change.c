@@ -31,7 +31,9 @@ change_refuse(struct change *c, const struct uuid *row, const char *format,
     if (c->ctx->error) {
         return;
     }
-    ds_put_cstr(&sentence, GUARD_REFUSAL);
+    if (!c->is_rehearsal) {
+        ds_put_cstr(&sentence, "nothing was changed, because afterwards ");
+    }
     va_start(args, format);
     ds_put_format_valist(&sentence, format, args);
     va_end(args);

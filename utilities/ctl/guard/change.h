@@ -36,6 +36,7 @@ struct change {
     bool is_applied;            /* Does the file of "apply" name the switch? */
     bool protects;              /* Is the end of traffic refused? */
     bool changes_nqns;          /* See nqns_may_change(). */
+    bool is_rehearsal;          /* Will the transaction be dropped? */
 
     struct svec *warnings;      /* Sentences. */
     struct shash findings[N_FINDINGS];  /* An sset of ports for each cause. */

@@ -297,6 +297,7 @@ guard_end(struct ctl_context *ctx, struct ctl_command *commands, size_t n,
                                           "switch-del-host") != NULL,
             .is_applied = apply && sset_contains(applied, node->name),
             .changes_nqns = changes_nqns, .warnings = &warnings.sentences,
+            .is_rehearsal = is_rehearsal,
         };
 
         c.protects = (apply || c.old->protects_traffic)

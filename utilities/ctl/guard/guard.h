@@ -37,9 +37,6 @@ struct ctl_context;
 struct ovsdb_idl;
 struct sset;
 
-/* What stands before the cause in a refusal of the resulting state. */
-#define GUARD_REFUSAL "nothing was changed, because afterwards "
-
 void guard_pre(const struct ctl_command *, struct ovsdb_idl *);
 void guard_begin(const struct ovsdb_idl *);
 void guard_end(struct ctl_context *, struct ctl_command *, size_t n,
