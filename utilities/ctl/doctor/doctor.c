@@ -43,6 +43,8 @@ static const char config_query[] =
            "\"other_config\"")
     SELECT("Interface", "[\"external_ids\",\"includes\","
            "[\"map\",[[\"kubernetes-port\",\"1\"]]]]", "\"name\"")
+    SELECT("Open_vSwitch", "[\"iface_types\",\"excludes\",\"pvrdma\"]",
+           "\"_uuid\"")
     "]";
 
 /* The probes of the first round. */
@@ -73,19 +75,13 @@ check_daemon(struct doctor *doctor, const char *daemon,
 static void
 check_versions(struct doctor *doctor, const struct probe probes[])
 {
-    const struct json *list = probes[SWITCH].result;
+    const struct json *stock = probe_get_rows(&probes[CONFIG], 5);
     const char *version = probe_get_string(doctor->health, "version");
 
-    if (list && list->type == JSON_STRING) {
-        if (!strstr(json_string(list), "pvrdma/show")) {
-            doctor_report(doctor, DOCTOR_OK, "version", NULL,
-                          "this ovs-vswitchd has no port type pvrdma, which "
-                          "ports do not need; see ovs-vswitchd-pvrdma(8)");
-        } else if (!strstr(json_string(list), "pvrdma/metrics")) {
-            doctor_report(doctor, DOCTOR_WARN, "version",
-                          "restart ovs-vswitchd",
-                          "ovs-vswitchd is older than pvrdma-ctl");
-        }
+    if (probes[SWITCH].result && probe_get_element(stock, 0)) {
+        doctor_report(doctor, DOCTOR_OK, "version", NULL,
+                      "this ovs-vswitchd has no port type pvrdma, which "
+                      "ports do not need; see ovs-vswitchd-pvrdma(8)");
     }
     if (version[0] || probes[HEALTH].refusal) {
         doctor_report(doctor,
@@ -185,7 +181,7 @@ ask_host(struct doctor *doctor, struct probe probes[N_LOCAL_PROBES])
     char *local = xasprintf("unix:%s/db.sock", ovs_rundir());
 
     probe_start(&probes[CONFIG], local, "transact", config_query);
-    probe_start_appctl(&probes[SWITCH], "ovs-vswitchd", "list-commands", "[]");
+    probe_start_appctl(&probes[SWITCH], "ovs-vswitchd", "version", "[]");
     probe_start_appctl(&probes[SHOW], "ovs-pvrdmad", "pvrdma/show",
                        "[\"--format=json\"]");
     probe_start_appctl(&probes[HEALTH], "ovs-pvrdmad", "pvrdma/health", "[]");
