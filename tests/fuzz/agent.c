@@ -14,10 +14,16 @@
 #include "agent/channel/channel.h"
 #include "agent/cluster/cluster.h"
 #include "agent/cluster/last-view.h"
+#include "agent/cm/cm-native.h"
+#include "agent/cm/cm.h"
 #include "agent/config/ovs-view.h"
 #include "agent/connect/connect.h"
 #include "agent/connect/floods.h"
 #include "agent/far.h"
+#include "agent/gateway/gateways.h"
+#include "agent/gateway/handover.h"
+#include "agent/gateway/path-checks.h"
+#include "agent/gateway/vm-paths.h"
 #include "agent/observers.h"
 #include "agent/peer/peer-dial.h"
 #include "agent/port/active-ports.h"
@@ -177,6 +183,18 @@ fuzz_agent_set_ports(struct shash *configs)
     registry_set_host_name("m");
     registry_refresh(&scope_of_all);
     far_init();
+}
+
+/* The part of the agent's main loop for other hosts, rdma_cm and gateways. */
+void
+fuzz_agent_run_far(void)
+{
+    far_run();
+    cm_native_run();
+    cm_run(gateways_run());
+    handover_run();
+    path_checks_run();
+    vm_paths_run();
 }
 
 /* Runs the part of the agent's main loop that serves guests. */

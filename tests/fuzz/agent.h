@@ -41,6 +41,7 @@ struct port_config *fuzz_agent_add_port(struct shash *configs,
 void fuzz_agent_set_ports(struct shash *configs);
 void fuzz_agent_set_uplink(bool up);
 bool fuzz_agent_has_uplink(void);
+void fuzz_agent_run_far(void);
 void fuzz_agent_run_once(void);
 void fuzz_agent_check_clean(uint64_t fds);
 

@@ -261,7 +261,7 @@ static void
 run_agent(void)
 {
     for (int i = 0; i < 2; i++) {
-        far_run();
+        fuzz_agent_run_far();
         fuzz_agent_run_once();
 
         far_wait();             /* Writes the batches. */

@@ -19,7 +19,6 @@
 
 #include "agent/cm/bridge-link.h"
 #include "agent/config/ovs-view.h"
-#include "agent/far.h"
 #include "agent/port/registry.h"
 #include "agent/report/report.h"
 #include "agent/util/history.h"
@@ -118,7 +117,7 @@ run_agent(void)
     struct fuzz_packet packet;
 
     fuzz_agent_run_once();
-    far_run();
+    fuzz_agent_run_far();
     for (struct guest *g = guests; g < &guests[N_GUESTS]; g++) {
         while (g->sock >= 0 && fuzz_guest_receive(g->sock, &packet)) {
             if (packet.hdr.type == PORT_MSG_HELLO) {

@@ -300,7 +300,6 @@ far_run(void)
     uplink_proof_run();
     far_resolve_run();
     far_mcast_run();
-    cm_run();
 }
 
 void
@@ -321,7 +320,6 @@ far_wait(void)
     uplink_proof_wait();
     far_resolve_wait();
     far_mcast_wait();
-    cm_wait();
     if (has_problem()) {
         poll_timer_wait_until(retry_at);
     }

@@ -25,6 +25,7 @@
 #include "agent/cluster/last-policy.h"
 #include "agent/cluster/realise.h"
 #include "agent/cm/cm-native.h"
+#include "agent/cm/cm.h"
 #include "agent/config/certificate.h"
 #include "agent/config/host-backup.h"
 #include "agent/config/host-config.h"
@@ -38,6 +39,8 @@
 #include "agent/far.h"
 #include "agent/gateway/gateways.h"
 #include "agent/gateway/handover.h"
+#include "agent/gateway/path-checks.h"
+#include "agent/gateway/vm-paths.h"
 #include "agent/observers.h"
 #include "agent/peer/ipsec.h"
 #include "agent/port/active-ports.h"
@@ -476,6 +479,11 @@ run_once(struct ovs_view *view, struct host_config *hc)
     last_policy_run();
     run_cluster(hc);
     far_run();
+    cm_native_run();
+    cm_run(gateways_run());
+    handover_run();
+    path_checks_run();
+    vm_paths_run();
     channel_stream_run();
     registry_run();
     events_run();
@@ -505,6 +513,12 @@ wait_once(const struct agent_exit *exit, struct ovs_view *view,
     host_routes_wait();
     cluster_wait();
     far_wait();
+    cm_native_wait();
+    gateways_wait();
+    cm_wait();
+    handover_wait();
+    path_checks_wait();
+    vm_paths_wait();
     channel_stream_wait();
     registry_wait();
     session_wait();

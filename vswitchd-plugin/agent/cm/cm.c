@@ -17,8 +17,6 @@
 #include "agent/cm/cm-native.h"
 #include "agent/cm/cm-private.h"
 #include "agent/gateway/gateways.h"
-#include "agent/gateway/handover.h"
-#include "agent/gateway/path-checks.h"
 #include "agent/gateway/vm-paths.h"
 #include "agent/path/path.h"
 #include "agent/peer/far-forms.h"
@@ -968,13 +966,13 @@ cm_recheck(void)
     }
 }
 
+/* 'has_new_gateway' is the result of this round's gateways_run(). */
 void
-cm_run(void)
+cm_run(bool has_new_gateway)
 {
     const struct waiting *w;
 
-    cm_native_run();
-    if (gateways_run() || may_retry) {
+    if (has_new_gateway || may_retry) {
         may_retry = false;
         retry(OWN_HOST);
     }
@@ -986,9 +984,6 @@ cm_run(void)
         }
         sset_clear(&changed_hosts);
     }
-    handover_run();
-    path_checks_run();
-    vm_paths_run();
     if (time_msec() >= due) {
         retry(NULL);
         due = LLONG_MAX;
@@ -1001,11 +996,6 @@ cm_run(void)
 void
 cm_wait(void)
 {
-    cm_native_wait();
-    gateways_wait();
-    handover_wait();
-    path_checks_wait();
-    vm_paths_wait();
     if (due != LLONG_MAX) {
         poll_timer_wait_until(due);
     }

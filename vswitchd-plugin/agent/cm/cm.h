@@ -15,7 +15,8 @@
  * When a control connection breaks or returns, sessions ask their partners on
  * that host what they have missed (PORT_CM_RESUME).
  *
- * Place: agent/handlers.c and agent/far.c bring messages.
+ * Place: agent/handlers.c and agent/far.c bring messages.  The main loop runs
+ * it after the gateways.
  *
  * Trust: a guest speaks by GIDs of its own port alone, and a host for ports
  * that it holds; the sender's endpoint is taken from what the session said of
@@ -43,7 +44,7 @@ void cm_handle_failed(const char *host, const struct json *params);
 void cm_host_up(const char *host);
 void cm_host_down(const char *host);
 void cm_recheck(void);
-void cm_run(void);
+void cm_run(bool has_new_gateway);
 void cm_wait(void);
 
 #endif /* agent/cm/cm.h */

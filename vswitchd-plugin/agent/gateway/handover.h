@@ -13,7 +13,7 @@
  * the addresses that are to end, and a sentence for operators.  All of that is
  * in Port_Binding:options (common/gateway-keys.h) and in Gateway_Path.
  *
- * Place: agent/cm/cm.c runs it after gateways_run().  handover-plan.h has the
+ * Place: the main loop runs it after gateways_run().  handover-plan.h has the
  * rule.
  *
  * Life cycle: a file in the run directory tells the next agent which paths the

@@ -11,7 +11,7 @@
  * and an array also ends the queues of a VM that is paused.  So the gateway
  * that had the queue connects once more.  If that fails, the path is lost.
  *
- * Place: agent/cm/cm.c runs it after the gateways.  It tells vm-paths.h.
+ * Place: the main loop runs it after the gateways.  It tells vm-paths.h.
  *
  * Trust: a guest causes one attempt for each path that it ends. */
 

@@ -18,7 +18,8 @@
  * The lost paths are in the port's binding.  The next agent reads them there,
  * and so does a host that the VM may move to.
  *
- * Place: agent/cm/cm.c reports the requests, and runs it after the gateways.
+ * Place: agent/cm/cm.c reports the requests.  The main loop runs it after the
+ * gateways.
  *
  * Trust: a guest can make its own paths look lost, one for each array that it
  * may reach. */
