@@ -480,7 +480,7 @@ probe_as(const struct identity *id)
 
 /* Waits until the port admits 'user' or, if that is NULL or only the default,
  * 'self'.  Returns the identity that it admits, or NULL if the program is to
- * stop. */
+ * stop.  Tells the service manager why it waits. */
 static const struct identity *
 wait_for_port(const struct identity *user, const struct identity *self)
 {
@@ -495,8 +495,11 @@ wait_for_port(const struct identity *user, const struct identity *self)
 
             /* The agent may just have been setting the socket's owner. */
             if (!error && probe_as(user) == EACCES) {
-                return self;
+                wanted = self;
             }
+        }
+        if (error != last_error) {
+            notify_errno(error);
         }
     } while (error && waiting_retry(options.port, error, &last_error));
     return error ? NULL : wanted;

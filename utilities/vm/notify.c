@@ -5,6 +5,7 @@
 
 #include <errno.h>
 #include <stddef.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/un.h>
@@ -48,4 +49,19 @@ notify_send(int sock, const char *text, int fd)
     return sock >= 0
            && sendmsg(sock, fd_msg_out(&m, text, strlen(text), &fd, fd >= 0),
                       MSG_NOSIGNAL) > 0;
+}
+
+/* Reports 'error', a positive errno, as what keeps the service from being
+ * ready.  0 takes that back. */
+void
+notify_errno(int error)
+{
+    int sock = notify_connect();
+    char text[32];
+
+    snprintf(text, sizeof text, "ERRNO=%d", error);
+    if (sock >= 0) {
+        notify_send(sock, text, -1);
+        close(sock);
+    }
 }

@@ -8,5 +8,6 @@
 
 int notify_connect(void);
 bool notify_send(int sock, const char *text, int fd);
+void notify_errno(int error);
 
 #endif /* utilities/vm/notify.h */

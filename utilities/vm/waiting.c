@@ -169,7 +169,6 @@ waiting_retry(const char *port, int error, int *last_errorp)
         fatal(tool_failure, "port %s: %s", port, waiting_explain(error));
     }
     if (error != *last_errorp) {
-        /* pvrdma-vm-unit looks for the first words. */
         tool_log("waiting for port %s: %s", port, waiting_explain(error));
         *last_errorp = error;
     }

@@ -169,7 +169,11 @@ def notify(path):
     with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as sock:
         sock.settimeout(TIMEOUT_S)
         sock.bind(path)
-        print(sock.recv(100).decode())
+        for _ in range(10):
+            text = sock.recv(100).decode()
+            print(text, flush=True)
+            if text == 'READY=1':
+                break
 
 
 def libvirt():

@@ -24,9 +24,9 @@ TIMEOUT_S = 30
 STOP_TIMEOUT_S = 30
 DATABASE_TIMEOUT_S = 120        # Counts from the start of the agent.
 
-# A device that lacks its port logs these words.  Any other device that is not
-# ready is taken to be slow, and gets SLOW_FACTOR times the limit.
-WAITING = 'waiting for port '
+# A device that lacks its port reports an ERRNO, as sd_notify(3) has it.  Any
+# other device that is not ready is taken to be slow, and gets SLOW_FACTOR
+# times the limit.
 SLOW_FACTOR = 4
 SILENCE = 'it has logged nothing; check whether the host is overloaded'
 
@@ -51,6 +51,10 @@ class Unit:
     def is_running(self) -> bool:
         return self.holds('is-active')
 
+    def lacks_port(self) -> bool:
+        return run('systemctl', 'show', '--value', '--property=StatusErrno',
+                   self.name).stdout.strip() not in ('', '0')
+
     def start(self, timeout_s: float) -> Claim:
         since = f'--since=@{time.time():.6f}'
 
@@ -60,7 +64,7 @@ class Unit:
                        f'_SYSTEMD_UNIT={self.name}').stdout
 
         # Each further "systemctl start" joins the job of the first.
-        for problem in waits(timeout_s, read_log):
+        for problem in waits(timeout_s, self.lacks_port):
             with contextlib.suppress(subprocess.TimeoutExpired):
                 result = run('systemctl', 'start', self.name,
                              timeout_s=timeout_s)
@@ -80,6 +84,34 @@ class Unit:
             run('systemctl', 'stop', '--job-mode=ignore-dependencies',
                 self.name)
             run('systemctl', 'reset-failed', self.name)
+
+
+class Notices:
+    """What a device has sent to 'sock', its NOTIFY_SOCKET."""
+
+    def __init__(self, sock: socket.socket) -> None:
+        self.sock = sock
+        self.latest: dict[bytes, bytes] = {}
+
+    def is_ready(self) -> bool:
+        return self.latest.get(b'READY') == b'1'
+
+    def lacks_port(self) -> bool:
+        return self.latest.get(b'ERRNO', b'0') != b'0'
+
+    def wait(self, pidfd: int, timeout_s: float) -> bool:
+        """Waits until the device is ready or has ended.  Returns True if it
+        has ended."""
+        deadline = time.monotonic() + timeout_s
+        while (not self.is_ready()
+               and (left_s := deadline - time.monotonic()) > 0):
+            events = select.select([self.sock, pidfd], [], [], left_s)[0]
+            if pidfd in events:
+                return True
+            if events:
+                name, _, value = self.sock.recv(64).partition(b'=')
+                self.latest[name] = value
+        return False
 
 
 class Process:
@@ -120,17 +152,18 @@ class Process:
                      'NOTIFY_SOCKET': '@' + ready.getsockname()[1:].decode()})
             claim = {'pid': device.pid, 'born': birth(device.pid)}
             ended = os.pidfd_open(device.pid)
-            for problem in waits(timeout_s, self.read_log):
-                if events := select.select([ready.fileno(), ended], [], [],
-                                           timeout_s)[0]:
+            notices = Notices(ready)
+            for problem in waits(timeout_s, notices.lacks_port):
+                has_ended = notices.wait(ended, timeout_s)
+                if has_ended or notices.is_ready():
                     problem = 'does not start'
                     break
             os.close(ended)
-        if events and ended not in events:
+        if notices.is_ready():
             return claim
         self.stop(claim)
         device.wait()
-        fallback = f'exit status {device.returncode}' if events else SILENCE
+        fallback = f'exit status {device.returncode}' if has_ended else SILENCE
         raise Error(f'{problem}: {last_words(self.read_log()) or fallback}')
 
     def stop(self, claim: Claim) -> None:
@@ -147,12 +180,12 @@ class Process:
                         break
 
 
-def waits(timeout_s: float, read_log: Callable[[], str]) -> Iterator[str]:
+def waits(timeout_s: float, lacks_port: Callable[[], bool]) -> Iterator[str]:
     """Yields once for each wait of 'timeout_s' that a starting device gets.
     The value is the problem to report if no wait follows."""
     for n in range(1, SLOW_FACTOR + 1):
         yield f'is not ready after {n * timeout_s:g} s'
-        if WAITING in read_log():
+        if lacks_port():
             return
 
 
