@@ -715,15 +715,16 @@ print_domain(const struct print_vm *vm)
     char *xml = read_domain("a file with the output of \"virsh dumpxml\"",
                             &size);
     char *result = NULL;
-    char *error = domain_add_device(xml, size, vm, &result);
+    long line = 0;
+    char *error = domain_add_device(xml, size, vm, &result, &line);
     free(xml);
     if (error) {
-        int skip = 0;
-        if (vm->is_brief) {
-            sscanf(error, "line %*[0-9]: %n", &skip);
+        if (line && !vm->is_brief) {
+            tool_log("%s: line %ld: %s", domain_name(), line, error);
+        } else {
+            tool_log("%s: %s", vm->is_brief ? "refusal" : domain_name(),
+                     error);
         }
-        tool_log("%s: %s", vm->is_brief ? "refusal" : domain_name(),
-                 error + skip);
         free(error);
         exit(tool_failure);
     }

@@ -24,10 +24,12 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     };
     char *first = NULL;
     char *second = NULL;
+    long line = 0;
 
-    free(domain_add_device((const char *) data, size, &vm, &first));
+    free(domain_add_device((const char *) data, size, &vm, &first, &line));
     if (first) {
-        FUZZ_CHECK(!domain_add_device(first, strlen(first), &vm, &second));
+        FUZZ_CHECK(!domain_add_device(first, strlen(first), &vm, &second,
+                                      &line));
         FUZZ_CHECK(!strcmp(first, second));
     }
     free(second);

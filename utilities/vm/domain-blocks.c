@@ -36,9 +36,9 @@ get_bytes(const xmlNode *node)
 }
 
 /* Returns NULL if QEMU can map all blocks of the domain 'root', otherwise a
- * message that the caller frees. */
+ * message that the caller frees, whose line it stores in '*linep'. */
 char *
-domain_blocks_check(xmlNode *root)
+domain_blocks_check(xmlNode *root, long *linep)
 {
     double n_blocks = 0, bytes = 0, enough = DEFAULT_BLOCK_SIZE;
     const xmlNode *last = NULL;
@@ -62,8 +62,9 @@ domain_blocks_check(xmlNode *root)
     while (enough * MAX_BLOCKS < bytes) {
         enough *= 2;
     }
-    return xasprintf("line %ld: virtio-mem has %.0f blocks, with which QEMU "
-                     "does not start beside a VFIO device; give each such "
-                     "<memory> <block unit='MiB'>%.0f</block> or more",
-                     xmlGetLineNo(last), n_blocks, enough / MIB);
+    *linep = xmlGetLineNo(last);
+    return xasprintf("virtio-mem has %.0f blocks, with which QEMU does not "
+                     "start beside a VFIO device; give each such <memory> "
+                     "<block unit='MiB'>%.0f</block> or more", n_blocks,
+                     enough / MIB);
 }

@@ -17,6 +17,6 @@
 
 #include <libxml/tree.h>
 
-char *domain_blocks_check(xmlNode *root);
+char *domain_blocks_check(xmlNode *root, long *linep);
 
 #endif /* utilities/vm/domain-blocks.h */

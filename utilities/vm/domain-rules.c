@@ -124,18 +124,19 @@ find_first(xmlNode *root, const struct rule *rule)
 }
 
 /* Returns NULL if the domain 'root' can have the device, otherwise a message
- * that the caller frees. */
+ * that the caller frees, whose line it stores in '*linep'. */
 char *
-domain_rules_check(xmlNode *root)
+domain_rules_check(xmlNode *root, long *linep)
 {
     FOR_EACH_RULE (rule) {
         const xmlNode *node = rule->verdict == REFUSE ? find_first(root, rule)
                                                       : NULL;
         if (node) {
-            return xasprintf("line %ld: %s", xmlGetLineNo(node), rule->text);
+            *linep = xmlGetLineNo(node);
+            return xasprintf("%s", rule->text);
         }
     }
-    return domain_blocks_check(root);
+    return domain_blocks_check(root, linep);
 }
 
 static void

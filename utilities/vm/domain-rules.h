@@ -17,7 +17,7 @@
 
 #include <libxml/tree.h>
 
-char *domain_rules_check(xmlNode *root);
+char *domain_rules_check(xmlNode *root, long *linep);
 void domain_rules_apply(xmlNode *root);
 void domain_rules_log_losses(xmlNode *root, const char *tag);
 

@@ -16,12 +16,14 @@
 #include "vm/qemu-option.h"
 #include "vm/xml-edit.h"
 
-/* Returns a message about 'NODE'.  The functions below that return a string
- * return such a message, which the caller frees, or NULL on success. */
-#define ERROR_AT(NODE, FORMAT, ...) \
-    xasprintf("line %ld: " FORMAT, xmlGetLineNo(NODE), ##__VA_ARGS__)
+/* Returns a message about 'NODE' of the domain 'd', and notes its line.  The
+ * functions below that return a string return such a message, which the caller
+ * frees, or NULL on success. */
+#define ERROR_AT(NODE, ...) \
+    (*d->error_linep = xmlGetLineNo(NODE), xasprintf(__VA_ARGS__))
 
 struct domain {
+    long *error_linep;          /* Gets the line that a message is about. */
     xmlNode *root;              /* <domain>. */
     xmlNode *devices;           /* <devices>, or NULL. */
     struct print_vm vm;         /* The device to add. */
@@ -561,7 +563,7 @@ edit(struct domain *d)
 {
     char *error = check_root(d);
 
-    error = error ? error : domain_rules_check(d->root);
+    error = error ? error : domain_rules_check(d->root, d->error_linep);
     error = error ? error : find_old_device(d);
 
     bool was_migratable = !error && has_old_carrier(d);
@@ -592,15 +594,17 @@ edit(struct domain *d)
 
 /* Adds the device 'vm' to the domain in the 'size' bytes of 'xml'.  Returns
  * NULL and stores the new XML in '*resultp', or returns a message with the
- * cause and the remedy.  The caller frees either. */
+ * cause and the remedy.  The caller frees either.  '*linep' gets the line that
+ * the message is about, or 0. */
 char *
 domain_add_device(const char *xml, size_t size, const struct print_vm *vm,
-                  char **resultp)
+                  char **resultp, long *linep)
 {
-    struct domain d = { .vm = *vm, .old_slot = -1 };
+    struct domain d = { .error_linep = linep, .vm = *vm, .old_slot = -1 };
     xmlDoc *doc = NULL;
 
     *resultp = NULL;
+    *linep = 0;
     if (!size) {
         return xasprintf("it is empty; give the output of \"virsh dumpxml\"");
     }
@@ -609,7 +613,7 @@ domain_add_device(const char *xml, size_t size, const struct print_vm *vm,
                          "\"virsh dumpxml\"", DOMAIN_MAX_SIZE >> 20);
     }
 
-    char *error = xml_parse(xml, size, &doc);
+    char *error = xml_parse(xml, size, &doc, linep);
     if (!error) {
         d.root = xmlDocGetRootElement(doc);
         d.devices = xml_child(d.root, "devices");

@@ -26,6 +26,6 @@ struct print_vm;
 #define DOMAIN_FREE_SLOT UINT_MAX
 
 char *domain_add_device(const char *xml, size_t size, const struct print_vm *,
-                        char **resultp);
+                        char **resultp, long *linep);
 
 #endif /* utilities/vm/domain.h */

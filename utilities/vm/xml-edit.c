@@ -28,17 +28,23 @@ allocated(void *pointer)
     return pointer;
 }
 
-/* Keeps the first error in '*errorp_'; later ones follow from it. */
-static void
-keep_first_error(void *errorp_, reported_error *error)
-{
-    char **errorp = errorp_;
+struct first_error {
+    char *message;              /* NULL until there is an error. */
+    long line;
+};
 
-    if (!*errorp && error->level >= XML_ERR_ERROR) {
+/* Keeps the first error in 'first_'; later ones follow from it. */
+static void
+keep_first_error(void *first_, reported_error *error)
+{
+    struct first_error *first = first_;
+
+    if (!first->message && error->level >= XML_ERR_ERROR) {
         const char *text = error->message ? error->message : "error";
 
-        *errorp = xasprintf(
-            "line %d: %.*s; %s", error->line, (int) strcspn(text, "\n"), text,
+        first->line = error->line;
+        first->message = xasprintf(
+            "%.*s; %s", (int) strcspn(text, "\n"), text,
             error->code == XML_NS_ERR_UNDEFINED_NAMESPACE
             ? "declare it with an xmlns attribute of the root element"
             : "give well-formed XML");
@@ -47,17 +53,20 @@ keep_first_error(void *errorp_, reported_error *error)
 
 /* Parses 'text', of at most INT_MAX bytes in any encoding that it declares.
  * Returns NULL and stores the document in '*docp', or returns a message that
- * the caller frees. */
+ * the caller frees.  '*linep' gets the message's line, or 0. */
 char *
-xml_parse(const char *text, size_t size, xmlDoc **docp)
+xml_parse(const char *text, size_t size, xmlDoc **docp, long *linep)
 {
-    char *error = NULL;
+    struct first_error first = { };
 
     /* Without XML_PARSE_NOENT and XML_PARSE_DTDLOAD nothing is loaded. */
-    xmlSetStructuredErrorFunc(&error, keep_first_error);
+    xmlSetStructuredErrorFunc(&first, keep_first_error);
     *docp = xmlReadMemory(text, (int) size, NULL, NULL,
                           XML_PARSE_NONET | XML_PARSE_BIG_LINES);
     xmlSetStructuredErrorFunc(NULL, NULL);
+
+    char *error = first.message;
+    *linep = first.line;
     if (!error && !*docp) {
         error = xasprintf("it is not XML; give well-formed XML");
     } else if (!error && (*docp)->intSubset) {

@@ -17,7 +17,7 @@
 #include <libxml/tree.h>
 #include <stddef.h>
 
-char *xml_parse(const char *text, size_t size, xmlDoc **docp);
+char *xml_parse(const char *text, size_t size, xmlDoc **docp, long *linep);
 char *xml_format(xmlDoc *);
 
 /* 'uri' is the element's namespace, or NULL for none. */
