@@ -117,10 +117,11 @@ def found(servers: list[Host], hosts: list[Host]) -> str:
 
 
 def join(host: Host, remote: str) -> None:
-    """Status 2 is the doctor's, and the host has joined."""
+    """Status 2 is the doctor's, and the host has joined.  Of the doctor's
+    findings, which begin with their status, only the faults are shown."""
     text = run(host, 'pvrdma-ctl', 'host-join', remote,
                or_else='test $? = 2')
-    say(host, '\n'.join(re.findall('(?m)^(?:FAIL|Host ).*', text)))
+    say(host, re.sub(r'(?m)^(ok|warn|skip) .*\n', '', text))
 
 
 def add_member(server: Host, switch: str, host: Host) -> None:
