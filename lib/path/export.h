@@ -41,9 +41,9 @@ struct srq;
 
 int qp_thaw(struct qp *);
 int qp_export(struct qp *, void *, size_t size, size_t *usedp);
-int qp_import(struct qp *, const void *, size_t size);
+[[nodiscard]] int qp_import(struct qp *, const void *, size_t size);
 
 int srq_export(struct srq *, void *, size_t size, size_t *usedp);
-int srq_import(struct srq *, const void *, size_t size);
+[[nodiscard]] int srq_import(struct srq *, const void *, size_t size);
 
 #endif /* lib/path/export.h */

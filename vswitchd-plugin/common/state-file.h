@@ -62,7 +62,7 @@ char *state_file_read(const char *name, struct json **);
 char *state_file_read_version(const char *name, int version, struct json **);
 char *state_file_remove(const char *name);
 
-int state_file_set_aside(const char *name);
+[[nodiscard]] int state_file_set_aside(const char *name);
 [[nodiscard]] int state_file_store(const char *name, const char *text);
 bool state_file_read_pending(const char *name, struct json **);
 void state_file_set_pending(const char *name, const char *text);

@@ -178,7 +178,7 @@ get_ready(struct shadow_qp *s)
 }
 
 /* Lets the device take datagrams for 'qp'. */
-static int
+[[nodiscard]] static int
 start(struct qp *qp)
 {
     struct shadow_qp *s = qp->native;
@@ -243,7 +243,8 @@ shadow_ud_modify(struct qp *qp, uint8_t from, uint8_t to, uint32_t mask)
 }
 
 /* If the device failed 'qp', lets it begin anew: what was on its way is lost,
- * as datagrams are. */
+ * as datagrams are.  If the device refuses that, the next datagram that the QP
+ * sends to it causes another attempt. */
 void
 shadow_ud_mend(struct qp *qp)
 {
@@ -260,7 +261,11 @@ shadow_ud_mend(struct qp *qp)
     if (broken && state >= QPS_RTR && state != QPS_ERR) {
         device_log(qp->device, "qp %#x: the device failed it: begins anew",
                    (unsigned) qp->qpn);
-        start(qp);
+        if (start(qp)) {
+            spin_lock(&s->sl->lane->lock);
+            s->ud->broken = true;
+            spin_unlock(&s->sl->lane->lock);
+        }
     }
 }
 
@@ -376,6 +381,9 @@ shadow_ud_send(struct qp *qp, const struct lane *lane, const struct swqe *wqe,
     struct shadow_qp *s = qp->native;
     struct shadow_ud *u = s && s->sl == lane->shadow ? s->ud : NULL;
 
+    if (u && !u->runs && u->broken) {
+        qp->engine->resume(qp, NULL);
+    }
     if (!u || !u->runs || wqe->length > 128u << s->sl->mtu) {
         return ENETUNREACH;     /* Too long is no error: IBTA C10-93.1.1. */
     } else if (u->sent - u->done == s->max_send) {

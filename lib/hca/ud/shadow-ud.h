@@ -57,9 +57,10 @@ struct wr_address;
 #define SHADOW_UD_MAX_WR 128
 
 /* With the device's mutex held, and no lane. */
-int shadow_ud_make(struct shadow_qp *);
+[[nodiscard]] int shadow_ud_make(struct shadow_qp *);
 void shadow_ud_unmake(struct shadow_qp *);
-int shadow_ud_modify(struct qp *, uint8_t from, uint8_t to, uint32_t mask);
+[[nodiscard]] int shadow_ud_modify(struct qp *, uint8_t from, uint8_t to,
+                                   uint32_t mask);
 void shadow_ud_stop(struct qp *);
 void shadow_ud_mend(struct qp *);
 int shadow_ah_make(struct qp *, const struct wr_address *, uint8_t gid_index,

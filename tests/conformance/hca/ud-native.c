@@ -375,6 +375,34 @@ test_native_device_fails(void)
     with_peer(fail_device);
 }
 
+/* The device also refuses the QP's restart, once. */
+static void
+refuse_restart(struct ud_pair *p)
+{
+    uint64_t deadline = clock_now_ns() + conf_ms(2000) * CLOCK_NS_PER_MS;
+    struct wr_address to = to_peer();
+    struct ibv_wc wc;
+
+    fake_limits.n_refused_rts = 1;
+    fake_break(FAKE_BREAK_POST_SEND);
+    REQUIRE(!ud_send(p->qa, 1, p->a->buf, 8, &to));
+    REQUIRE(conf_expect(p->a, 1, WC_SUCCESS));
+    fake_break(FAKE_BREAK_NONE);
+    peer_recv(0);
+    do {
+        REQUIRE(clock_now_ns() < deadline);
+        REQUIRE(!ud_send(p->qa, 2, p->a->buf, 8, &to));
+        REQUIRE(conf_expect(p->a, 2, WC_SUCCESS));
+    } while (fake_poll_cq(peer.cq, 1, &wc) != 1);
+    CU_ASSERT_EQUAL(fake_limits.n_refused_rts, 0);
+}
+
+static void
+test_native_restart_refused(void)
+{
+    with_peer(refuse_restart);
+}
+
 /* A port that may not is told so, and its QP goes on to others. */
 static void
 refuse(struct ud_pair *p)
@@ -567,6 +595,7 @@ const struct conf_case ud_native_cases[] = {
     CASE(test_native_odd_depth, ON_MEMCPY),
     CASE(test_native_keeps_others_out, ON_MEMCPY),
     CASE(test_native_device_fails, ON_MEMCPY),
+    CASE(test_native_restart_refused, ON_MEMCPY),
     CASE(test_native_refused, ON_MEMCPY),
     CASE(test_native_new_handle, ON_MEMCPY),
     CASE(test_native_made_before, ON_MEMCPY),

@@ -22,7 +22,8 @@ struct hmap;
 struct port;
 
 bool relay_exceeds_wmem_max(void);
-int relay_start(int stream_fd, const struct port *, int *guest_fd);
+[[nodiscard]] int relay_start(int stream_fd, const struct port *,
+                              int *guest_fd);
 void relay_follow_limits(const struct hmap *ports);
 void relay_close(void);
 

@@ -46,8 +46,9 @@ struct event_group {
 };
 
 int events_init(void);
-int events_add(struct event_source *, int fd, uint32_t events,
-               void (*ready)(struct event_source *, uint32_t events));
+[[nodiscard]] int events_add(struct event_source *, int fd, uint32_t events,
+                             void (*ready)(struct event_source *,
+                                           uint32_t events));
 void events_modify(struct event_source *, uint32_t events);
 void events_remove(struct event_source *);
 

@@ -74,8 +74,8 @@ struct ticket_body {
 
 _Static_assert(sizeof(struct ticket_body) == PORT_TICKET_BODY_SIZE, "body");
 
-int host_key_load(const char *path, uid_t trusted, struct host_key *,
-                  bool *createdp);
+[[nodiscard]] int host_key_load(const char *path, uid_t trusted,
+                                struct host_key *, bool *createdp);
 uint64_t host_key_namespace(const struct host_key *, const char *bridge,
                             const char *port);
 uint64_t host_key_uplink(const struct host_key *, const char *device,
@@ -85,7 +85,8 @@ void host_key_port_id(const struct host_key *, const char *bridge,
 
 void ticket_make(const struct host_key *, const struct ticket_body *,
                  struct port_ticket *);
-int ticket_open(const struct host_key *, const struct port_ticket *,
-                struct ticket_body *);
+[[nodiscard]] int ticket_open(const struct host_key *,
+                              const struct port_ticket *,
+                              struct ticket_body *);
 
 #endif /* agent/util/ticket.h */
