@@ -3,6 +3,7 @@
 
 pkgdata_DATA += ovsdb/pvrdma.ovsschema
 EXTRA_DIST += \
+	ovsdb/map-keys \
 	ovsdb/pvrdma-idl.ann \
 	ovsdb/pvrdma.ovsschema \
 	ovsdb/pvrdma.xml \
@@ -46,9 +47,12 @@ ovsdb/pvrdma.5: ovsdb/pvrdma.xml ovsdb/pvrdma.ovsschema
 
 ALL_LOCAL += ovsdb/pvrdma.ovsschema.stamp
 CLEANFILES += ovsdb/pvrdma.ovsschema.stamp
+DATABASE_CLIENTS = $(libpvrdma_agent_a_SOURCES) \
+	$(libpvrdma_settings_la_SOURCES) $(utilities_pvrdma_ctl_SOURCES)
 ovsdb/pvrdma.ovsschema.stamp: ovsdb/pvrdma.ovsschema ovsdb/schema-versions \
-		build-aux/check-schema
+		ovsdb/map-keys build-aux/check-schema $(DATABASE_CLIENTS)
 	$(AM_V_GEN)$(MKDIR_P) ovsdb && \
-	$(PYTHON3) $(srcdir)/build-aux/check-schema \
-	$(srcdir)/ovsdb/pvrdma.ovsschema $(srcdir)/ovsdb/schema-versions && \
+	(cd $(srcdir) && $(PYTHON3) build-aux/check-schema \
+	ovsdb/pvrdma.ovsschema ovsdb/schema-versions ovsdb/map-keys \
+	$(DATABASE_CLIENTS)) && \
 	: > $@
