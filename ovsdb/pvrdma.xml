@@ -470,7 +470,10 @@
       finds another's here writes no row of that name until it has asked
       whether that one is alive; see <ref column="features" key="rival"/>.
     </column>
-    <column name="version">Version of the agent.</column>
+    <column name="version">
+      Version of the agent.  Other agents refuse the host if it is earlier than
+      the last release.
+    </column>
     <column name="features">
       What the agent can do.  The key <code>definitions</code> is present if it
       realises central definitions.  Then <code>bridge/</code><var>switch</var>

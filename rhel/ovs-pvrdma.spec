@@ -79,34 +79,7 @@ install -D -m 644 debian/needrestart.conf \
     %{buildroot}%{_sysconfdir}/needrestart/conf.d/ovs-pvrdma.conf
 install -D -m 644 -t %{buildroot}/usr/lib/firewalld/services rhel/*.xml
 
-%pre
-# The new agent would cut what these older parts carry.
-refuse() {
-    echo "ovs-pvrdma: $1, and this release would cut the VM's disks; $2" >&2
-    exit 1
-}
-for file in "${OVS_RUNDIR:-/run/openvswitch}"/pvrdma-nvme.*.json; do
-    if grep -qs '"version":1[,}]' "$file"; then
-        refuse "the NVMe gateway of $file is of release 0.7.0" \
-            "upgrade to 0.8.0 first, and run pvrdma/replace-gateways there"
-    fi
-done
-for process in /proc/[0-9]*; do
-    case $(cat "$process/comm" 2>/dev/null) in
-    pvrdma-worker) releases='[1-6]' ;;
-    pvrdma-vm)
-        # A main process may be of any release.  That of 0.2.0 says 0.1.0.
-        releases=1
-        if grep -qsa -e --keeper= "$process/cmdline"; then
-            releases='[1-6]'
-        fi ;;
-    *) continue ;;
-    esac
-    if grep -qsa "pvrdma-vm (ovs-pvrdma) 0\.$releases\." "$process/exe"; then
-        refuse "the device of $process is of release 0.6.0 or earlier" \
-            "upgrade to 0.8.0 first, and restart that VM and its device there"
-    fi
-done
+%pre -f debian/ovs-pvrdma.preinst
 
 %post
 systemd-sysusers %{_sysusersdir}/ovs-pvrdma.conf || :

@@ -77,6 +77,7 @@ libpvrdma_settings_la_SOURCES = \
 	vswitchd-plugin/common/roce-options.c \
 	vswitchd-plugin/common/roce-options.h \
 	vswitchd-plugin/common/setting.c \
+	vswitchd-plugin/common/release-age.h \
 	vswitchd-plugin/common/schema-age.h \
 	vswitchd-plugin/common/setting.h \
 	vswitchd-plugin/common/source-address.c \

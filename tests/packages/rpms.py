@@ -51,6 +51,9 @@ def build(tree, top):
 def rpm(bed):
     files = build(bed.options.build, bed.directory / 'rpm')
     want(len(files) == 2, f'there are {files}')
+    scripts = output('rpm', '--query', '--scripts', '--package', *files)
+    want((SOURCE / 'debian/ovs-pvrdma.preinst').read_text().strip() in scripts,
+         f'the scriptlets are {scripts}')
     root = roots.make(bed.directory / 'rpm/root', (cache.release(),), PACKAGES)
     command = 'sh', '-c', 'rpm --nodeps --root "$@" 2>&1', 'sh', root.path
     text = output(*command, '--install', *files)

@@ -12,7 +12,7 @@
  *
  * Place: the table of port options; cluster-rows.c; pvrdma-ctl. */
 
-/* An agent without this key is older than the last release. */
+/* Release 0.9.0 takes an agent without this key for an outdated one. */
 #define HOST_FEATURE_HANDOVER "gateway-handover"
 
 /* The last release lacks these. */

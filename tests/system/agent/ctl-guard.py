@@ -95,9 +95,9 @@ def older_agents():
         return f'the agent of host {host} is too old for {nqn},'
 
     nqn = 'host-nqn=nqn.2027-01.example:a'
-    ctl('create Host name=h1 version=0.8.0 features:gateway-handover=true'
+    ctl('create Host name=h1 version=0.9.0'
         ' -- create Host name=h2 features:port-ids=true'
-        ' -- create Host name=h3 version=0.8.0 features:gateway-handover=true')
+        ' -- create Host name=h3 version=0.9.0')
     warned('port-set s b doorbells=polled max-rate=1G')
     for words in (f'portgroup-set s g {nqn}', 'port-set s b host=h1',
                   'port-add s e portgroup=g host=h1',

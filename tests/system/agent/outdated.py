@@ -9,6 +9,7 @@ Runs in a sandbox with the hosts h1 and h2.
 import contextlib
 import errno
 import json
+import mmap
 import os
 import re
 import shutil
@@ -27,12 +28,13 @@ from commands import (                                  # noqa: E402
 from far import rundir, stop                            # noqa: E402
 
 TESTS = Path(os.environ['PVRDMA_TESTDIR'])
+LOG = Path(os.environ['OVS_LOGDIR'], 'h1-ovs-pvrdmad.log')
+REFUSED = {'0.7.0': True, '0.8.0': True, '0.9.0': False, '0.10.0': False}
 
 
 def check_told(*words):
     """The log of h1 and its doctor each have a line with all 'words'."""
-    log = Path(os.environ['OVS_LOGDIR'], 'h1-ovs-pvrdmad.log')
-    for read in log.read_text, doctor:
+    for read in LOG.read_text, doctor:
         wait_for(words[0], lambda read=read: any(
             all(word in line for word in words)
             for line in read().splitlines()))
@@ -68,10 +70,10 @@ def test_libraries():
     check_told('(sixth) is refused')
 
 
-def answer_without_level():
-    """Plays the agent of h2, as release 0.6.0 greets."""
-    hello = json.dumps({'method': 'hello', 'id': None,
-                        'params': [{'version': 2, 'host': 'h2'}]}).encode()
+def greet():
+    """Plays the agent of h2.  Releases 0.7.0 to 0.9.0 all say this."""
+    hello = json.dumps({'method': 'hello', 'id': None, 'params': [
+        {'version': 2, 'level': 1, 'host': 'h2'}]}).encode()
     with socket.create_server(('', 7472)) as listener:
         listener.settimeout(scaled(60))
         for _ in range(1000):
@@ -92,67 +94,70 @@ def running(*command, **keywords):
 def test_agents():
     vsctl('set Interface h2p1 options:ip=10.9.0.2', host='h2')
     ctl('--wait=hosts switch-add-host dvs0 h1 h2')
-    assert 'older than release' not in doctor()
     stop('h2', 'ovs-pvrdmad')
-
-    # That of 0.7.0 has the last release's hello, but not its features.
-    ctl('remove Host h2 features gateway-handover')
-    words = 'the agent of host h2 is older than release 0.8.0'
+    words = 'the agent of host h2 is of release 0.8.0 or earlier'
+    ctl('set Host h2 version=0.9.0')
+    assert words not in doctor() + try_ctl('port-add dvs0 first').stderr
+    ctl('set Host h2 version=0.8.0')
     assert re.search(f'(?m)^FAIL .*{words}.*upgrade that host', doctor())
-    assert words in try_ctl('port-add dvs0 new').stderr
+    assert words in try_ctl('port-add dvs0 second').stderr
 
+    cause = 'its agent is of release 0.8.0 or earlier; upgrade that host'
     with running('on', 'h2', sys.executable, __file__, '--agent'), \
             pm.Guest('h1p1') as guest:
         guest.say('connect', qpn=guest.qpn, peer_qpn=2,
                   gid=pm.gid_of('10.9.0.2'))
-        log = Path(os.environ['OVS_LOGDIR'], 'h1-ovs-pvrdmad.log')
-        wait_for('the refusal', lambda: re.search(
-            'host h2 .*0.6.0 or earlier; upgrade that host', log.read_text()))
-        assert '0.6.0 or earlier' in appctl('pvrdma/show')
+        wait_for('the refusal', lambda: cause in appctl('pvrdma/show'))
+        assert f'host h2 is refused: {cause}' in LOG.read_text()
 
 
-def play_device(release, name, *words):
+def play_device(release, name):
     """A process with that name, whose program has the release's version."""
     path = Path(release, name)
     path.parent.mkdir(exist_ok=True)
     shutil.copy('/bin/sh', path)
     with open(path, 'ab') as file:
         file.write(f'pvrdma-vm (ovs-pvrdma) {release}'.encode())
-    return running(path, '-c', 'read x', *words, stdin=subprocess.PIPE)
+    return running(path, '-c', 'read x', stdin=subprocess.PIPE)
+
+
+def install():
+    """Returns the refusal by the script of both packages, or ''."""
+    done = attempt('sh', TESTS.parent / 'debian/ovs-pvrdma.preinst', 'upgrade',
+                   env=os.environ | {'OVS_RUNDIR': os.getcwd()})
+    assert bool(done.returncode) == bool(done.stderr), done
+    return done.stderr
 
 
 def test_packages():
-    preinst = (TESTS.parent / 'debian/ovs-pvrdma.preinst').read_text()
     spec = (TESTS.parent / 'rhel/ovs-pvrdma.spec').read_text()
-    assert re.search(r'(?s)\n%pre\n(.*?)\n%post', spec)[1].replace(
-        '%%', '%') in preinst
+    assert '\n%pre -f debian/ovs-pvrdma.preinst\n\n%' in spec
+    assert '%' not in (TESTS.parent / 'debian/ovs-pvrdma.preinst').read_text()
+    for release, is_refused in REFUSED.items():
+        samples = TESTS / 'system/vm/released-vm' / release
+        if samples.exists():
+            (name, data), = (
+                item for item in archives.read(samples / 'saved-3.tar.xz')
+                .items() if re.fullmatch(r'pvrdma-nvme.*json', item[0]))
+            Path(name).write_bytes(data)
+            assert (name in install()) == is_refused, release
+            os.unlink(name)
+        with play_device(release, 'pvrdma-worker') as worker, \
+                play_device(release, 'pvrdma-vm') as main:
+            said = install()
+        assert (f'/proc/{worker.pid} ' in said) == is_refused, release
+        assert f'/proc/{main.pid} ' not in said
 
-    def install():
-        done = attempt('sh', '-c', preinst, 'preinst', 'upgrade', '0.8.0',
-                       env=os.environ | {'OVS_RUNDIR': os.getcwd()})
-        assert bool(done.returncode) == bool(done.stderr), done
-        return done.stderr
-
-    for release, is_refused in ('0.8.0', False), ('0.7.0', True):
-        (name, data), = (
-            item for item in archives.read(
-                TESTS / f'system/vm/released-vm/{release}/saved-3.tar.xz'
-            ).items() if re.fullmatch(r'pvrdma-nvme.*json', item[0]))
-        Path(name).write_bytes(data)
-        assert (name in install()) == is_refused
-        os.unlink(name)
-    for device, is_refused in (
-            (('0.6.0', 'pvrdma-worker'), True),
-            (('0.3.0', 'pvrdma-vm', '--keeper=3'), True),
-            (('0.1.0', 'pvrdma-vm'), True),
-            (('0.4.0', 'pvrdma-vm'), False),    # A main process.
-            (('0.7.0', 'pvrdma-worker'), False)):
-        with play_device(*device) as process:
-            assert (f'/proc/{process.pid} ' in install()) == is_refused, device
+        library = Path(release, 'libpvrdma-ibverbs.so')
+        library.write_bytes(f'fw_ver\0{release}\0'.encode())
+        with open(library, 'rb') as file, \
+                mmap.mmap(file.fileno(), 0, prot=mmap.PROT_READ):
+            said = install()
+        assert (f'/proc/{os.getpid()} ' in said) == is_refused, release
 
 
 if sys.argv[1] == '--agent':
-    answer_without_level()
+    greet()
 else:
     port_client.Place.rundir = rundir('h1')
     run_tests(globals(), sys.argv[1:])

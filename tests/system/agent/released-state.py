@@ -354,15 +354,15 @@ def test_gateway(_):
     ctl('--wait=hosts switch-add-host dvs0 h1 -- port-add dvs0 p1 host=h1')
     restart_agent(lambda: [(H1 / name).write_bytes(data)
                            for name, data in files.items()])
-    if stored['version'] == 1:
-        assert 'release 0.7.0' in Path(os.environ['OVS_LOGDIR'],
+    if stored['version'] < 3:
+        assert 'release 0.8.0' in Path(os.environ['OVS_LOGDIR'],
                                        'h1-ovs-pvrdmad.log').read_text()
         assert not (H1 / name).exists()
         return
     port, = json.loads(appctl('pvrdma/show', '--format=json', 'p1'))
     gateway, = port['gateways']
     assert (gateway['name'], gateway['uplink'], gateway['fences']) == (
-        stored['name'], stored['uplink'], stored['version'] >= 3)
+        stored['name'], stored['uplink'], True)
     assert json.loads((H1 / name).read_bytes()) == stored
 
 

@@ -182,11 +182,3 @@ pvctl_port_holder(const struct pvrec_port *port)
     free(claims);
     return holder;
 }
-
-/* Has an agent of a release before the last one written 'host'? */
-bool
-pvctl_host_is_outdated(const struct pvrec_host *host)
-{
-    return host->version[0]
-           && !smap_get(&host->features, HOST_FEATURE_HANDOVER);
-}

@@ -154,10 +154,6 @@ pvctl_port_holder(const struct pvrec_port *);
 char *pvctl_port_claim_reasons(const struct pvrec_port *);
 bool pvctl_binding_awaits_vm(const struct pvrec_port_binding *);
 bool pvctl_binding_may_be_used(const struct pvrec_port_binding *);
-
-#define PVCTL_OUTDATED_FMT "the agent of host %s is older than release 0.8.0"
-#define PVCTL_OUTDATED_REMEDY "upgrade that host to 0.8.0 first"
-bool pvctl_host_is_outdated(const struct pvrec_host *);
 const char *pvctl_binding_is_unfit(const struct pvrec_port *,
                                    const struct pvrec_port_binding *);
 

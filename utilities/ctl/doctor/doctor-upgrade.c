@@ -18,6 +18,7 @@
 #include "common/peer-list.h"
 #include "common/port-arrival.h"
 #include "common/port-terms.h"
+#include "common/release-age.h"
 #include "common/setting.h"
 #include "ctl/db/pvctl.h"
 #include "ctl/doctor/doctor.h"
@@ -131,10 +132,9 @@ check_agents(struct doctor *doctor, const struct ovsdb_idl *idl)
     const struct pvrec_host *host = NULL;
 
     PVREC_HOST_FOR_EACH (host, idl) {
-        if (pvctl_host_is_outdated(host)) {
-            doctor_report(doctor, DOCTOR_FAIL, CHECK,
-                          PVCTL_OUTDATED_REMEDY STEP, PVCTL_OUTDATED_FMT,
-                          host->name);
+        if (release_is_outdated(host->version)) {
+            doctor_report(doctor, DOCTOR_FAIL, CHECK, RELEASE_REMEDY STEP,
+                          RELEASE_REFUSAL_FMT, host->name);
         }
     }
 }

@@ -14,6 +14,7 @@
 #include <string.h>
 
 #include "common/port-options.h"
+#include "common/release-age.h"
 #include "ctl/db/pvctl.h"
 #include "ctl/guard/change.h"
 #include "db-ctl-base.h"
@@ -88,9 +89,9 @@ older_agents_check(struct change *c)
     SSET_FOR_EACH (name, &c->new->hosts) {
         const struct pvrec_host *host = pvctl_host_find(name);
 
-        if (host && pvctl_host_is_outdated(host)) {
-            change_warn(c, PVCTL_OUTDATED_FMT ", and may ignore this change; "
-                        PVCTL_OUTDATED_REMEDY, name);
+        if (host && release_is_outdated(host->version)) {
+            change_warn(c, RELEASE_REFUSAL_FMT ", and may ignore this change; "
+                        RELEASE_REMEDY, name);
         } else if (host) {
             check_host(c, host);
         }

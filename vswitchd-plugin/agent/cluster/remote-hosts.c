@@ -14,6 +14,7 @@
 #include "common/gateway-keys.h"
 #include "common/host-digest.h"
 #include "common/host-features.h"
+#include "common/release-age.h"
 #include "common/host-names.h"
 #include "hash.h"
 #include "ovsdb/pvrdma-idl.h"
@@ -127,6 +128,7 @@ read_host(const struct pvrec_host *row)
                                       port + 1);
     host->instance = xstrdup(row->instance);
     host->drained = row->drain;
+    host->is_outdated = release_is_outdated(row->version);
     host->hca = remote_uplinks_has_word(
         smap_get_def(&row->features, "paths", ""), "hca");
     host->knows_rules = smap_get(&row->features, HOST_FEATURE_RULES);

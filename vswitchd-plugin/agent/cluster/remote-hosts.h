@@ -30,6 +30,7 @@ struct remote_host {
     uint16_t control_port;
     char *instance;
     bool drained;
+    bool is_outdated;           /* Its agent is; see common/release-age.h. */
     bool hca;                   /* Does its agent know path hca? */
     bool knows_rules;           /* Does it ask its switch's rules? */
     struct path_uplink *uplinks;        /* The best first. */

@@ -14,6 +14,7 @@
 #include "agent/peer/far-json.h"
 #include "common/file-replace.h"
 #include "common/ovs-compat.h"
+#include "common/release-age.h"
 #include "common/state-file.h"
 #include "dirs.h"
 #include "openvswitch/dynamic-string.h"
@@ -130,7 +131,8 @@ is_outdated(const struct json *json)
 {
     uint32_t version = 0;
 
-    return far_get_number(json, "version", 1, &version) && version;
+    return far_get_number(json, "version", GATEWAY_MSG_VERSION - 1, &version)
+           && version;
 }
 
 /* Calls 'adopt' with the members that a file has. */
@@ -145,9 +147,9 @@ gateway_files_load_all(void (*adopt)(const struct gateway *))
             struct json *json = json_from_file(files.gl_pathv[i]);
 
             if (json->type == JSON_OBJECT && is_outdated(json)) {
-                VLOG_WARN("%s: that gateway is of release 0.7.0, and is not "
-                          "adopted; its guest must connect again",
-                          files.gl_pathv[i]);
+                VLOG_WARN("%s: that gateway is of " RELEASE_OUTDATED ", and "
+                          "is not adopted; end its process, and let its guest "
+                          "connect again", files.gl_pathv[i]);
                 unlink(files.gl_pathv[i]);
             } else if (json->type == JSON_OBJECT) {
                 load(json, adopt);

@@ -17,7 +17,7 @@
 #include "agent/peer/crowd.h"
 #include "openvswitch/json.h"
 
-#define PEERS_LEVEL 1           /* A hello without it is refused. */
+#define PEERS_LEVEL 1           /* Release 0.9.0 requires it in a hello. */
 #define PEERS_VERSION 2
 
 /* How long a link may take to say who it is. */

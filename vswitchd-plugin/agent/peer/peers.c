@@ -20,6 +20,7 @@
 #include "agent/peer/sources.h"
 #include "agent/util/history.h"
 #include "agent/util/parking.h"
+#include "common/release-age.h"
 #include "common/source-address.h"
 #include "coverage.h"
 #include "hash.h"
@@ -460,15 +461,16 @@ peers_refresh_reachability(void)
 
 /* Who is it? */
 
-#define OUTDATED "its agent is of release 0.6.0 or earlier; upgrade that host"
+#define OUTDATED "its agent is of " RELEASE_OUTDATED "; " RELEASE_REMEDY
 
+/* A hello does not tell the release.  The row is asked only then, since a
+ * restored database may have an old one for a host that is connected. */
 static bool
-is_outdated(const struct json *hello)
+is_outdated(const char *name)
 {
-    uint32_t level = 0;
+    const struct remote_host *host = remote_host_lookup(name);
 
-    return peer_link_parse_hello(hello)
-           && !(far_get_number(hello, "level", UINT32_MAX, &level) && level);
+    return host && host->is_outdated;
 }
 
 /* 'link' has said that it is 'name'.  Returns false if it has to go. */
@@ -505,7 +507,7 @@ handle_hello(struct peer_link *link, const struct json *params,
                      : known ? known->name : cn ? cn : "nobody");
         return false;
     }
-    if (is_outdated(params)) {
+    if (is_outdated(name)) {
         VLOG_WARN_RL(&rl, "host %s is refused: " OUTDATED, name);
         return false;
     }
@@ -603,7 +605,7 @@ peer_receive(struct peer *peer)
             if (handle_hello(link, params, peer)) {
                 peer_link_greet(link, own_name);
                 peer->greeted = true;
-            } else if (is_outdated(params)) {
+            } else if (is_outdated(peer->name)) {
                 why = OUTDATED;
             } else {
                 why = "the agent at its address has another name, certificate "
