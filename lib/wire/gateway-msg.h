@@ -12,10 +12,7 @@
  * gateway exits when it has neither an agent nor a link.
  *
  * A gateway speaks the version of its own release, and outlives an upgrade of
- * the agent.  In version 2 (0.8.0) a configuration lacks all from 'room' to
- * 'probe', no route 'is_ending', a status lacks all from 'nqn' to 'accounts',
- * and a link is shorter.
- * Such a gateway says version 1, without links, until it is configured.
+ * the agent.
  *
  * Integers are in host order, and addresses are GIDs.
  *
@@ -27,10 +24,6 @@
 #include <string.h>
 
 #define GATEWAY_MSG_VERSION 3
-#define GATEWAY_MSG_OLDEST_VERSION 2
-
-/* Gateways from this version on keep CM_MSG_FENCES. */
-#define GATEWAY_MSG_FENCES 3
 
 #define GATEWAY_LISTEN_FD 3     /* Inherited: the agent connects to it. */
 #define GATEWAY_PORT 4420       /* Of rdma_cm, for redirected requests. */
@@ -169,27 +162,9 @@ struct gateway_status {
 
 static_assert(sizeof(struct gateway_route) == 36, "wire format");
 static_assert(sizeof(struct gateway_link) == 88, "wire format");
-static_assert(offsetof(struct gateway_link, n_bytes) == 64, "version 2");
-static_assert(offsetof(struct gateway_config, room) == 32, "version 2");
 static_assert(offsetof(struct gateway_config, probe) == 496, "wire format");
 static_assert(offsetof(struct gateway_config, routes) == 520, "wire format");
-static_assert(offsetof(struct gateway_status, nqn) == 280, "version 2");
 static_assert(offsetof(struct gateway_status, links) == 5352, "wire format");
-
-static inline bool
-gateway_msg_is_known(uint32_t version)
-{
-    return version >= GATEWAY_MSG_OLDEST_VERSION
-           && version <= GATEWAY_MSG_VERSION;
-}
-
-static inline size_t
-gateway_link_size(uint32_t version)
-{
-    return version < GATEWAY_MSG_FENCES
-           ? offsetof(struct gateway_link, n_bytes)
-           : sizeof(struct gateway_link);
-}
 
 static inline uint64_t
 gateway_config_size(const struct gateway_config *config)
@@ -198,19 +173,11 @@ gateway_config_size(const struct gateway_config *config)
            + (uint64_t) config->n_routes * sizeof *config->routes;
 }
 
-static inline size_t
-gateway_links_offset(uint32_t version)
-{
-    return version < GATEWAY_MSG_FENCES
-           ? offsetof(struct gateway_status, nqn)
-           : offsetof(struct gateway_status, links);
-}
-
 static inline uint64_t
 gateway_status_size(const struct gateway_status *status)
 {
-    return gateway_links_offset(status->version)
-           + (uint64_t) status->n_links * gateway_link_size(status->version);
+    return offsetof(struct gateway_status, links)
+           + (uint64_t) status->n_links * sizeof *status->links;
 }
 
 /* Adds to '*sum' what 'now' has more than 'before'. */
@@ -235,8 +202,7 @@ gateway_link_is_beside(const struct gateway_link *a,
            && !memcmp(a->route.array, b->route.array, sizeof a->route.array);
 }
 
-/* Returns the bytes that the links of 'status' need with the smallest pools.
- * They have the present layout. */
+/* Returns the bytes that the links of 'status' need with minimal pools. */
 static inline uint64_t
 gateway_status_need(const struct gateway_status *status)
 {

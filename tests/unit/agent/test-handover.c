@@ -20,8 +20,8 @@ static uint64_t max_pinned = UINT64_MAX;
 /* A word is a gateway's letter, the digits of an address and a subsystem, and
  * marks.  Gateways with small letters retire.  Marks: "!" forced, "a" admin,
  * "p" partial, "?" unknown, "x" unreached, "r" no route back, "s" settling,
- * "l" local, "Q" 600 queues.  ANA: "n" none, "u" untold, "m" some, and "g" or
- * "h" for two sets of groups.  The queues of a path pin PATH_BYTES. */
+ * "l" local, "Q" 600 queues.  ANA: "n" none, "m" some, and "g" or "h" for two
+ * sets of groups.  The queues of a path pin PATH_BYTES. */
 static struct handover_path
 parse(const char *word)
 {
@@ -37,7 +37,6 @@ parse(const char *word)
                      : strchr(marks, 's') ? GATEWAY_PATH_SETTLING
                      : GATEWAY_PATH_LIVE,
             .ana = strchr(marks, 'n') ? GATEWAY_ANA_NONE
-                   : strchr(marks, 'u') ? GATEWAY_ANA_UNTOLD
                    : strchr(marks, 'm') ? GATEWAY_ANA_SOME
                    : strpbrk(marks, "gh") ? (uint32_t) *strpbrk(marks, "gh")
                    : GATEWAY_ANA_ALL,
@@ -135,10 +134,6 @@ test_handover_counts_usable_paths(void)
     CU_ASSERT(first("a11g a21h B31g B41h", HANDOVER_ENDING, "a1a2"));
     CU_ASSERT(first("a11g B21", HANDOVER_ENDING, "a1"));
     CU_ASSERT(first("a11m B21m", HANDOVER_LAST_ACCESSIBLE, ""));
-
-    /* Gateways of 0.8.0. */
-    CU_ASSERT(first("a11u b21u", HANDOVER_UNKNOWN_PATH, ""));
-    CU_ASSERT(first("a11u B21", HANDOVER_ENDING, "a1"));
 }
 
 static void
@@ -181,7 +176,7 @@ test_handover_finds_paths(void)
     static const struct { uint8_t array, queue, subsystem, is_live; } links[]
         = { { 1, 0, 1, 1 }, { 1, 1, 1, 1 }, { 1, 0, 2, 1 }, { 2, 0, 1, 1 },
             { 2, 1, 1, 1 }, { 2, 2, 0, 0 }, { 3, 1, 1, 1 } };
-    static struct gateway_status status = { .version = GATEWAY_MSG_VERSION };
+    static struct gateway_status status;
     struct gateway_path *paths = NULL, *parsed = NULL;
     struct ds text = DS_EMPTY_INITIALIZER;
 
@@ -220,12 +215,11 @@ test_handover_finds_paths(void)
 
 /* Returns the only path of an admin queue and an I/O queue. */
 static struct gateway_path
-judge(uint32_t version, uint32_t logged, uint32_t seen, int64_t changed_ms)
+judge(uint32_t logged, uint32_t seen, int64_t changed_ms)
 {
     static struct gateway_status status = { .n_links = 2 };
     struct gateway_path *paths = NULL;
 
-    status.version = version;
     for (int i = 0; i < 2; i++) {
         status.links[i] = (struct gateway_link) {
             .queue = i, .is_live = 1, .subsystem = 1, .n_bytes = 100,
@@ -254,19 +248,18 @@ is_live_for_0_8(struct gateway_path path)
 static void
 test_handover_judges_paths(void)
 {
-    const uint32_t now = GATEWAY_MSG_VERSION, some = GATEWAY_ANA_SOME;
-    const struct gateway_path plain = judge(now, 0, 0, 50);
+    const uint32_t some = GATEWAY_ANA_SOME;
+    const struct gateway_path plain = judge(0, 0, 50);
 
     CU_ASSERT(plain.state == GATEWAY_PATH_LIVE && plain.ana == GATEWAY_ANA_ALL
               && plain.n_queues == 2 && plain.n_bytes == 200);
-    CU_ASSERT(judge(now, 0, 0, 51).state == GATEWAY_PATH_SETTLING);
-    CU_ASSERT(judge(now, 0, some, 0).ana == some);
-    CU_ASSERT(judge(now, 77, some, 0).ana == 77);
-    CU_ASSERT(judge(2, 0, 0, 0).ana == GATEWAY_ANA_UNTOLD);
+    CU_ASSERT(judge(0, 0, 51).state == GATEWAY_PATH_SETTLING);
+    CU_ASSERT(judge(0, some, 0).ana == some);
+    CU_ASSERT(judge(77, some, 0).ana == 77);
 
-    CU_ASSERT(is_live_for_0_8(plain) && is_live_for_0_8(judge(2, 0, 0, 0)));
-    CU_ASSERT(!is_live_for_0_8(judge(now, 0, 0, 51)));
-    CU_ASSERT(!is_live_for_0_8(judge(now, GATEWAY_ANA_NONE, 0, 0)));
+    CU_ASSERT(is_live_for_0_8(plain));
+    CU_ASSERT(!is_live_for_0_8(judge(0, 0, 51)));
+    CU_ASSERT(!is_live_for_0_8(judge(GATEWAY_ANA_NONE, 0, 0)));
 }
 
 CU_TestInfo handover_tests[] = {

@@ -64,25 +64,6 @@ check_arrays(struct doctor *doctor, const char *name,
     free((void *) nodes);
 }
 
-/* 'gateway' is as the agent shows it.  An agent of 0.8.0 lacks the member. */
-static void
-check_fences(struct doctor *doctor, const char *name,
-             const struct json *gateway)
-{
-    const char *host = probe_get_string(gateway, "host");
-
-    if (!probe_get(gateway, "fences", JSON_TRUE)) {
-        doctor_report(doctor, DOCTOR_WARN, "gateway", "upgrade the gateway's "
-                      "host and the database, and replace the gateway as "
-                      "howto/upgrading says", "%s: gateway %s%s%s %s of "
-                      "release 0.8.0 or earlier, which can give the array a "
-                      "write after the guest has given it up", name,
-                      probe_get_string(gateway, "name"),
-                      host[0] ? " on host " : "", host,
-                      host[0] ? "may be" : "is");
-    }
-}
-
 static void
 check_paths(struct doctor *doctor, const char *name, const struct json *paths)
 {
@@ -128,7 +109,6 @@ doctor_check_gateways(struct doctor *doctor, const char *name,
                       probe_get_string(port, "handover"));
     }
     for (size_t i = 0; (g = probe_get_element(gateways, i)); i++) {
-        check_fences(doctor, name, g);
         if (probe_get_string(g, "host")[0]) {
             doctor_report(doctor, DOCTOR_WARN, "gateway",
                           "\"pvrdma-ctl host-drain\" of that host hands the "

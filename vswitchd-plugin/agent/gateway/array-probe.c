@@ -34,8 +34,6 @@ explain_silence(const struct gateway *g)
     return !p->status->listens
            ? xasprintf("%s has not started: %s", g->name,
                        p->failure ? p->failure : "see the agent's log")
-           : g->version < GATEWAY_MSG_FENCES
-           ? xasprintf("%s is too old; run pvrdma/replace-gateways", g->name)
            : xasprintf("%s is stopped, or busy with another probe; try again",
                        g->name);
 }
@@ -73,9 +71,8 @@ array_probe_run(struct array_probe *probe, const struct port *vm,
     const struct gateway *g = gateways_probe(vm, &probe->request);
     const struct gateway_progress *progress = &g->process.status->progress;
     bool has_begun = progress->serial == probe->request.serial;
-    bool is_over = has_begun ? progress->failure[0]
-                               || progress->n_done == GATEWAY_N_STEPS
-                             : g->version < GATEWAY_MSG_FENCES;
+    bool is_over = has_begun && (progress->failure[0]
+                                 || progress->n_done == GATEWAY_N_STEPS);
     if (!is_over && time_msec() < probe->deadline) {
         return NULL;
     }

@@ -68,7 +68,7 @@ gateway_files_save(const struct gateway *g)
     const struct gateway_settings *s = &g->settings;
     struct json *json = json_object_create();
 
-    far_put_number(json, "version", g->version);
+    far_put_number(json, "version", GATEWAY_MSG_VERSION);
     json_object_put_string(json, "name", g->name);
     json_object_put_string(json, "port", g->vm);
     json_object_put_string(json, "switch", g->bridge);
@@ -98,7 +98,7 @@ gateway_files_remove(const struct gateway *g)
 static void
 load(const struct json *json, void (*adopt)(const struct gateway *))
 {
-    uint32_t vlan = 0, replacement = RETIRE_NO;
+    uint32_t version = 0, vlan = 0, replacement = RETIRE_NO;
     struct gateway g = {
         .name = CONST_CAST(char *, far_get_name(json, "name")),
         .vm = CONST_CAST(char *, far_get_name(json, "port")),
@@ -116,8 +116,8 @@ load(const struct json *json, void (*adopt)(const struct gateway *))
     far_get_number(json, "replaced", RETIRE_FORCED, &replacement);
     if (g.name && g.vm && g.bridge && g.uplink && !strchr(g.name, '/')
         && strlen(g.name) < HANDOVER_NAME_SIZE
-        && far_get_number(json, "version", GATEWAY_MSG_VERSION, &g.version)
-        && gateway_msg_is_known(g.version)
+        && far_get_number(json, "version", GATEWAY_MSG_VERSION, &version)
+        && version == GATEWAY_MSG_VERSION
         && far_get_number(json, "vlan", MAX_VLAN, &vlan)) {
         g.vlan = vlan;
         g.replacement = replacement;

@@ -74,17 +74,14 @@ judge(const struct gateway_status *status, int64_t settled_ms,
         path->n_queues++;
         path->n_bytes += link->n_bytes;
     }
-    path->ana = status->version < GATEWAY_MSG_FENCES ? GATEWAY_ANA_UNTOLD
-                : logged ? logged : seen;
-    path->state = status->version == 1 ? GATEWAY_PATH_UNKNOWN
-                  : !has_io ? GATEWAY_PATH_ADMIN
+    path->ana = logged ? logged : seen;
+    path->state = !has_io ? GATEWAY_PATH_ADMIN
                   : !has_admin || is_growing ? GATEWAY_PATH_PARTIAL
                   : is_settled ? GATEWAY_PATH_LIVE : GATEWAY_PATH_SETTLING;
 }
 
-/* Stores the malloc()ed paths of 'status', whose links have the present
- * layout, in '*pathsp'.  Returns their number.  A path is live only if it has
- * not changed after 'settled_ms'. */
+/* Stores the malloc()ed paths of 'status' in '*pathsp'.  Returns their number.
+ * A path is live only if it has not changed after 'settled_ms'. */
 size_t
 gateway_paths_find(const struct gateway_status *status, int64_t settled_ms,
                    struct gateway_path **pathsp)

@@ -30,7 +30,7 @@ enum gateway_path_state {
     GATEWAY_PATH_SETTLING,      /* It has an admin queue, and the guest has the
                                  * array's acceptance of each I/O queue. */
     GATEWAY_PATH_LIVE,          /* Nothing has changed for long since then. */
-    GATEWAY_PATH_UNKNOWN,       /* Its gateway does not tell subsystems. */
+    GATEWAY_PATH_UNKNOWN,       /* It may be in any of those states. */
 };
 
 struct gateway_path {
@@ -38,7 +38,7 @@ struct gateway_path {
     uint64_t subsystem;         /* As in struct gateway_link. */
     enum gateway_path_state state;
 
-    /* All are 0 for a gateway of 0.8.0 or earlier, and in a word. */
+    /* All are 0 in a word. */
     uint32_t ana;               /* enum gateway_ana. */
     uint32_t n_queues;
     uint64_t n_bytes;           /* That its links pin, beside their pool. */

@@ -93,25 +93,15 @@ handle_end(struct gateway_process *p)
     disconnect(p);
 }
 
-/* Gives the links the present layout. */
 static void
 copy_status(struct gateway_status *to, const struct gateway_status *packet)
 {
-    size_t size = gateway_link_size(packet->version);
-    size_t offset = gateway_links_offset(packet->version);
-
-    memset(to, 0, offsetof(struct gateway_status, links));
-    memcpy(to, packet, offset);
+    memcpy(to, packet, gateway_status_size(packet));
     to->nqn[sizeof to->nqn - 1] = '\0';
     to->n_accounts = MIN(to->n_accounts, GATEWAY_MAX_ACCOUNTS);
     to->progress.n_done = MIN(to->progress.n_done, GATEWAY_N_STEPS);
     to->progress.failure[sizeof to->progress.failure - 1] = '\0';
     make_printable(to->progress.failure);
-    for (uint32_t i = 0; i < packet->n_links; i++) {
-        to->links[i] = (struct gateway_link) { .is_live = 0 };
-        memcpy(&to->links[i], (const uint8_t *) packet + offset + i * size,
-               size);
-    }
 }
 
 static void
@@ -138,17 +128,8 @@ handle_status(struct gateway_process *p, const struct gateway_status *status)
 static void
 send_config(struct gateway_process *p)
 {
-    struct gateway_config *c = p->config;
-    struct iovec parts[] = {
-        { c, c->version < GATEWAY_MSG_FENCES
-             ? offsetof(struct gateway_config, room)
-             : offsetof(struct gateway_config, routes) },
-        { c->routes, c->n_routes * sizeof *c->routes },
-    };
-    const struct msghdr msg = { .msg_iov = parts,
-                                .msg_iovlen = ARRAY_SIZE(parts) };
-    bool waits = sendmsg(p->socket.fd, &msg, MSG_NOSIGNAL) < 0
-                 && errno == EAGAIN;
+    bool waits = send(p->socket.fd, p->config, gateway_config_size(p->config),
+                      MSG_NOSIGNAL) < 0 && errno == EAGAIN;
 
     events_modify(&p->socket, waits ? EPOLLIN | EPOLLOUT : EPOLLIN);
 }
@@ -165,8 +146,7 @@ socket_ready(struct event_source *source, uint32_t events)
     }
 
     ssize_t size = recv(source->fd, &status, sizeof status, 0);
-    if ((gateway_msg_is_known(status.version)
-         || (status.version == 1 && !status.n_links))
+    if (status.version == GATEWAY_MSG_VERSION
         && status.n_links <= GATEWAY_MAX_LINKS
         && size == (int64_t) gateway_status_size(&status)) {
         handle_status(p, &status);

@@ -54,9 +54,7 @@ add_routes(void *search_, const uint8_t array[16])
     struct path_decision d;
 
     path_decide(view, &search->vm, array, PORT_QP_RC, &d);
-
-    bool is_ending = is_ended(search, array);
-    if (!d.by_gateway || (is_ending && config->version < GATEWAY_MSG_FENCES)) {
+    if (!d.by_gateway) {
         return;
     }
     array_sources_find(view, &search->vm, array, &sources);
@@ -70,7 +68,7 @@ add_routes(void *search_, const uint8_t array[16])
             memcpy(route->array, array, sizeof route->array);
             memcpy(route->source, s->gid->raw, sizeof route->source);
             route->traffic_class = get_traffic_class(s->uplink);
-            route->is_ending = is_ending;
+            route->is_ending = is_ended(search, array);
         }
     }
 }

@@ -352,29 +352,23 @@ gateways_get_limit(const struct port *vm)
     return subtract_sessions(vm, vm->options.max_pinned);
 }
 
-static uint64_t
-get_need(const struct gateway *g)
-{
-    const struct gateway_status *status = g->process.status;
-
-    return status->version < GATEWAY_MSG_FENCES ? status->pinned
-                                                : gateway_status_need(status);
-}
-
 /* The VM's own sessions and its gateways share max-pinned.  Each gateway gets
  * what its links need, and an equal part of the rest. */
 static void
 share_pins(const struct gateway *g, struct gateway_config *config)
 {
-    uint64_t limit = g->settings.max_pinned, need = get_need(g);
+    uint64_t need = gateway_status_need(g->process.status);
+    uint64_t limit = g->settings.max_pinned;
     uint64_t lent = 0, others_need = 0, n_others = 0;
     struct port *vm = gateways_find_vm(g);
     const struct gateway *other = NULL;
 
     SIBLING_FOR_EACH (other, g) {
         lent += other->process.status->pinned;
-        others_need += other != g ? get_need(other) : 0;
-        n_others += other != g;
+        if (other != g) {
+            others_need += gateway_status_need(other->process.status);
+            n_others++;
+        }
     }
     if (vm) {
         vm->pins.lent = lent;
@@ -440,7 +434,7 @@ configure(struct gateway *g)
     const struct remote_port *remote = remote_port_lookup(g->bridge, g->vm);
     const struct port *local = registry_lookup(g->vm);
 
-    config.version = g->version;
+    config.version = GATEWAY_MSG_VERSION;
     share_pins(g, &config);
     if ((!g->process.pid && is_database_unread()) || awaits_arrays(g)
         || !(local || remote)) {
@@ -471,8 +465,6 @@ start_if_asked(struct gateway *g)
     } else {
         g->is_asked = false;
         g->start_after = time_msec() + RESTART_MS;
-        g->version = GATEWAY_MSG_VERSION;
-        gateway_files_save(g);
         gateway_process_start(&g->process, g->vm);
     }
 }
@@ -488,7 +480,7 @@ create(const struct gateway *model)
     *g = (struct gateway) {
         .name = xstrdup(model->name), .vm = xstrdup(model->vm),
         .bridge = xstrdup(model->bridge), .vlan = model->vlan,
-        .uplink = xstrdup(model->uplink), .version = model->version,
+        .uplink = xstrdup(model->uplink),
         .settings = model->settings, .replacement = model->replacement,
         .retirement = model->replacement, .idle_since = time_msec(),
     };
@@ -525,7 +517,7 @@ create_for(const struct port *vm, const char *uplink)
 
     return create(&(struct gateway) {
         .name = name, .vm = vm->name, .bridge = vm->bridge, .vlan = vm->vlan,
-        .uplink = CONST_CAST(char *, uplink), .version = GATEWAY_MSG_VERSION,
+        .uplink = CONST_CAST(char *, uplink),
     });
 }
 

@@ -49,7 +49,6 @@ struct gateway {
     uint16_t vlan;
     char *uplink;               /* Its name. */
 
-    uint32_t version;           /* Of its process's messages. */
     struct gateway_settings settings;
     enum retirement replacement;        /* By pvrdma/replace-gateways. */
     enum retirement retirement;         /* That, or by the host's drain. */

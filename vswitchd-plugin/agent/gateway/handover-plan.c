@@ -50,8 +50,7 @@ covers(const struct gateway_path *other, const struct gateway_path *p)
 static enum handover_verdict
 find_need(const struct plan *plan, const struct handover_path *p)
 {
-    bool has_io = false, has_live = false;
-    bool has_settling = false, has_untold = false;
+    bool has_io = false, has_live = false, has_settling = false;
 
     for (size_t i = 0; i < plan->n; i++) {
         const struct handover_path *other = &plan->paths[i];
@@ -68,7 +67,6 @@ find_need(const struct plan *plan, const struct handover_path *p)
         }
         if (!covers(&other->path, &p->path)) {
             has_live = true;
-            has_untold = has_untold || !other->path.ana || !p->path.ana;
         } else if (state == GATEWAY_PATH_LIVE) {
             return HANDOVER_ENDING;
         } else {
@@ -77,7 +75,6 @@ find_need(const struct plan *plan, const struct handover_path *p)
     }
     return !has_io ? HANDOVER_ENDING
            : has_settling ? HANDOVER_SETTLING
-           : has_untold ? HANDOVER_UNKNOWN_PATH
            : has_live ? HANDOVER_LAST_ACCESSIBLE : HANDOVER_LAST_PATH;
 }
 

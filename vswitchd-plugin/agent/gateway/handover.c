@@ -203,9 +203,8 @@ describe(enum handover_verdict verdict, const struct in6_addr *array)
                          "guest another path, or repeat the command with "
                          "--end-traffic", text);
     case HANDOVER_UNKNOWN_PATH:
-        return xasprintf("%s may be a last usable path, since a gateway or "
-                         "the database is of release 0.8.0 or earlier, or the "
-                         "VM has over %d paths; repeat the command with "
+        return xasprintf("%s may be a last usable path, since the VM has "
+                         "over %d paths; repeat the command with "
                          "--end-traffic to end one address after the other",
                          text, MAX_PATHS);
     case HANDOVER_NO_WAY_BACK:

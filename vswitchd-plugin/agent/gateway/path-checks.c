@@ -77,7 +77,6 @@ find_gateway(const struct check *c, const struct port *vm)
 
     GATEWAYS_FOR_EACH_OF (g, vm) {
         if (!strcmp(g->name, c->gateway) && !g->retirement
-            && g->version >= GATEWAY_MSG_FENCES
             && gateway_process_has_route(&g->process, c->probe.array)) {
             break;
         }

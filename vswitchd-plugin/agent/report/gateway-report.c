@@ -11,7 +11,6 @@
 #include "agent/channel/channel.h"
 #include "agent/channel/far-channel.h"
 #include "agent/cluster/remote-ports.h"
-#include "agent/gateway/gateway-rows.h"
 #include "agent/gateway/gateways.h"
 #include "agent/gateway/vm-paths.h"
 #include "agent/path/array-sources.h"
@@ -70,8 +69,7 @@ gateway_to_json(const struct gateway *g)
     json_object_put_string(json, "name", g->name);
     json_object_put_string(json, "uplink", g->uplink);
     json_object_put(json, "retires", json_boolean_create(g->retirement));
-    json_object_put(json, "fences",
-                    json_boolean_create(g->version >= GATEWAY_MSG_FENCES));
+    json_object_put(json, "fences", json_boolean_create(true));
     json_object_put(json, "queues", queues);
     put_int(json, "pinned_bytes", p->status->pinned);
     if (p->failure && time_msec() < p->failed_at + FAILURE_MS) {
@@ -79,17 +77,6 @@ gateway_to_json(const struct gateway *g)
         put_int(json, "failure_age_s", (time_msec() - p->failed_at) / 1000);
     }
     return json;
-}
-
-/* The gateways that keep CM_MSG_FENCES are those that tell ANA states. */
-static bool
-remote_fences(const struct remote_port *gateway)
-{
-    struct gateway_path *paths = NULL;
-    bool fences = !gateway_rows_find(gateway, &paths) || paths[0].ana;
-
-    free(paths);
-    return fences;
 }
 
 static void
@@ -107,8 +94,7 @@ add_remote_gateways(struct json *array, const struct session *s)
 
             json_object_put_string(json, "name", peer->name);
             json_object_put_string(json, "host", peer->path.host->name);
-            json_object_put(json, "fences",
-                            json_boolean_create(remote_fences(peer)));
+            json_object_put(json, "fences", json_boolean_create(true));
             json_array_add(array, json);
         }
     }
