@@ -12,19 +12,13 @@
  *
  * Place: the table of port options; cluster-rows.c; pvrdma-ctl. */
 
-/* Release 0.9.0 takes an agent without this key for an outdated one. */
-#define HOST_FEATURE_HANDOVER "gateway-handover"
-
-/* The last release lacks these. */
+/* The last release lacks this. */
 #define HOST_FEATURE_COMPANION_IP "companion-ip"
-#define HOST_FEATURE_IDS "port-ids"
-#define HOST_FEATURE_ROUTES "dhcp-routes"
-#define HOST_FEATURE_RULES "network-rules"
 
-/* Release 0.8.0 tests for these. */
+/* Release 0.9.0 tests for the first four, and its manual names others. */
 #define HOST_FEATURES_OF_ALL                                            \
-    HOST_FEATURE_HANDOVER, "definitions", "dhcp", "fail-fast",          \
-    "hca-transport", "keeps-ports", "nvme-gateway", "peer-groups",      \
-    "ports-in-use", "turns"
+    "dhcp-routes", "gateway-handover", "network-rules", "port-ids",     \
+    "definitions", "dhcp", "fail-fast", "hca-transport", "keeps-ports", \
+    "nvme-gateway", "peer-groups", "ports-in-use", "turns"
 
 #endif /* common/host-features.h */

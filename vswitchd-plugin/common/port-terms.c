@@ -37,7 +37,7 @@ get_own_peers(const struct pvrec_port_binding *b)
            ? NULL : smap_get(&b->options, "allowed-peers");
 }
 
-/* An agent of release 0.8.0 does not say whose list it has, so any counts. */
+/* Any list of 'to' counts, be it the host's own or the definition's. */
 static bool
 admits_more(const struct pvrec_port_binding *from,
             const struct pvrec_port_binding *to)

@@ -74,7 +74,7 @@ def copies():
 
 def nqns():
     nqn = 'nqn.2027-01.example:a'
-    ctl(f'create Host name=h1 features:port-ids=true features:host-nqn=nqn.h1 '
+    ctl(f'create Host name=h1 features:host-nqn=nqn.h1 '
         f'\'features:"used-nqns/s/a"="1,{nqn}"\'')
     for words in f'port-set s b host-nqn={nqn}', \
             f'portgroup-set s other host-nqn={nqn.upper()}':
@@ -92,16 +92,16 @@ def nqns():
 def older_agents():
     """h1 and h3 have the last release."""
     def too_old(host):
-        return f'the agent of host {host} is too old for {nqn},'
+        return f'the agent of host {host} is too old for {option},'
 
-    nqn = 'host-nqn=nqn.2027-01.example:a'
+    option = 'companion-ip=10.7.0.1'
     ctl('create Host name=h1 version=0.9.0'
-        ' -- create Host name=h2 features:port-ids=true'
+        ' -- create Host name=h2 features:companion-ip=true'
         ' -- create Host name=h3 version=0.9.0')
-    warned('port-set s b doorbells=polled max-rate=1G')
-    for words in (f'portgroup-set s g {nqn}', 'port-set s b host=h1',
+    warned('port-set s b doorbells=polled host-nqn=nqn.2027-01.example:a')
+    for words in (f'portgroup-set s g {option}', 'port-set s b host=h1',
                   'port-add s e portgroup=g host=h1',
-                  f'portgroup-add s empty {nqn}'):
+                  f'portgroup-add s empty {option}'):
         warned(words, too_old('h1'))
     warned('port-set s a max-qp=5')
     warned('switch-add-host s h3', too_old('h3'))

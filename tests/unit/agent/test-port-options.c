@@ -191,7 +191,7 @@ test_port_options_dhcp(void)
 static void
 test_port_options_features(void)
 {
-    const size_t n_of_last_release = 24;
+    const size_t n_of_last_release = 27;
 
     for (size_t i = 0; port_option_name(i); i++) {
         CU_ASSERT(!port_option_feature(port_option_name(i))

@@ -250,10 +250,6 @@ class Command:
                  "the cluster's database:\n    pvrdma-ctl port-del "
                  + shlex.join([self.port.switch, self.port.name]))
             return False
-
-        # An agent of 0.8.0 reports no use before the guest has its driver.
-        if self.domain.is_running and mark.read(self.domain.read(live=True)):
-            in_use = True
         if (in_use or self.domain.is_saved) and not self.options.end_traffic:
             warn(f'{self.title} stays, because '
                  + ('the saved VM needs it' if self.domain.is_saved

@@ -160,7 +160,7 @@ find_obstacle(const struct pvrec_host *host,
         return xasprintf("the VM of port %s is saved or migrating, and may go "
                          "on here; wait for the end of that", b->port);
     }
-    if (is_open(b) && pvctl_binding_may_be_used(b)) {
+    if (is_open(b)) {
         return describe_use(host, b);
     }
     if (vm) {
@@ -173,8 +173,7 @@ find_obstacle(const struct pvrec_host *host,
         return xasprintf("port %s may have NVMe paths through it, and its own "
                          "host does not answer; see \"host-list\"", served);
     }
-    return vm && !(is_open(vm) && (pvctl_binding_may_be_used(vm)
-                                   || sset_contains(moving, served)))
+    return vm && !is_open(vm)
            ? xasprintf("port %s may have NVMe paths through it; a gateway "
                        "ends a minute after its last one", served)
            : NULL;

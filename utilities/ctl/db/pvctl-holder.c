@@ -11,7 +11,6 @@
 
 #include "agent/cluster/claims.h"
 #include "common/heartbeat.h"
-#include "common/host-features.h"
 #include "common/port-terms.h"
 #include "ctl/db/liveness.h"
 #include "ctl/db/pvctl.h"
@@ -53,18 +52,6 @@ pvctl_host_alive(const char *name)
     int64_t age = liveness_get_age_ms(name);
 
     return age >= 0 && age < HEARTBEAT_DEAD_MS;
-}
-
-/* Does it count if the host of 'b' reports the port as in use?  An agent of
- * release 0.8.0 reports a device without a VM too, as on a port that stands
- * by. */
-bool
-pvctl_binding_may_be_used(const struct pvrec_port_binding *b)
-{
-    const struct pvrec_host *host = pvctl_host_find(b->host);
-
-    return b->up || !(claims_get_turn(&b->options) & 1)
-           || (host && smap_get(&host->features, HOST_FEATURE_IDS));
 }
 
 /* Is 'b' without its companion while no VM runs there?  libvirt makes a tap

@@ -153,7 +153,6 @@ const struct pvrec_port_binding *
 pvctl_port_holder(const struct pvrec_port *);
 char *pvctl_port_claim_reasons(const struct pvrec_port *);
 bool pvctl_binding_awaits_vm(const struct pvrec_port_binding *);
-bool pvctl_binding_may_be_used(const struct pvrec_port_binding *);
 const char *pvctl_binding_is_unfit(const struct pvrec_port *,
                                    const struct pvrec_port_binding *);
 

@@ -3,7 +3,7 @@
  */
 
 /* The doctor's check of what needs a step of howto/upgrading.  It reads only
- * what agents of release 0.8.0 write too, so it can run before the upgrade. */
+ * what the last release writes too, so it can run before the upgrade. */
 
 #include <config.h>
 
@@ -13,13 +13,10 @@
 #include <sys/stat.h>
 
 #include "base/text.h"
-#include "common/gateway-keys.h"
-#include "common/host-features.h"
 #include "common/peer-list.h"
 #include "common/port-arrival.h"
 #include "common/port-terms.h"
 #include "common/release-age.h"
-#include "common/setting.h"
 #include "ctl/db/pvctl.h"
 #include "ctl/doctor/doctor.h"
 #include "sset.h"
@@ -139,49 +136,6 @@ check_agents(struct doctor *doctor, const struct ovsdb_idl *idl)
     }
 }
 
-static bool
-has_older_agent(const struct ovsdb_idl *idl)
-{
-    const struct pvrec_host *host = NULL;
-
-    PVREC_HOST_FOR_EACH (host, idl) {
-        if (!smap_get(&host->features, HOST_FEATURE_IDS)) {
-            return true;
-        }
-    }
-    return false;
-}
-
-/* Neither scripts nor the NQNs of an older gateway's guest can be seen. */
-static void
-foretell(struct doctor *doctor, const struct ovsdb_idl *idl)
-{
-    struct sset served = SSET_INITIALIZER(&served);
-    const struct pvrec_port_binding *b = NULL;
-    const struct pvrec_switch *sw = NULL;
-
-    PVREC_SWITCH_FOR_EACH (sw, idl) {
-        if (!smap_get(&sw->options, SETTING_PROTECT_TRAFFIC)) {
-            doctor_report(doctor, DOCTOR_WARN, CHECK, "add --end-traffic to "
-                          "scripts that are to do that" STEP, "pvrdma-ctl "
-                          "refuses to end the traffic of switch %s", sw->name);
-        }
-    }
-    PVREC_PORT_BINDING_FOR_EACH (b, idl) {
-        if (smap_get(&b->options, GATEWAY_KEY_FOR)) {
-            sset_add(&served, smap_get(&b->options, GATEWAY_KEY_FOR));
-        }
-    }
-    if (!sset_is_empty(&served)) {
-        doctor_report(doctor, DOCTOR_WARN, CHECK, "compare their "
-                      "/etc/nvme/hostnqn before you replace the gateways" STEP,
-                      "%"PRIuSIZE" VMs use NVMe gateways, and a new gateway "
-                      "refuses the host NQN of another VM or of a host",
-                      sset_count(&served));
-    }
-    sset_destroy(&served);
-}
-
 void
 doctor_check_upgrade(struct doctor *doctor, const struct ovsdb_idl *idl)
 {
@@ -198,9 +152,6 @@ doctor_check_upgrade(struct doctor *doctor, const struct ovsdb_idl *idl)
                     "%s/%s", port->switch_, port->name));
             }
         }
-    }
-    if (!doctor->port && has_older_agent(idl)) {
-        foretell(doctor, idl);
     }
 }
 

@@ -230,8 +230,7 @@ read_holder(struct port_state *state, const struct pvrec_port_binding *b,
     state->bound_hw_version = (unsigned int) b->hw_version;
     smap_destroy(&state->bound_options);
     smap_clone(&state->bound_options, &b->options);
-    state->in_use = pvctl_binding_may_be_used(b)
-                    && sset_contains(in_use, key);
+    state->in_use = sset_contains(in_use, key);
     free(key);
 }
 

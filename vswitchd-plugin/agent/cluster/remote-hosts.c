@@ -13,7 +13,6 @@
 #include "agent/config/host-config.h"
 #include "common/gateway-keys.h"
 #include "common/host-digest.h"
-#include "common/host-features.h"
 #include "common/release-age.h"
 #include "common/host-names.h"
 #include "hash.h"
@@ -131,7 +130,6 @@ read_host(const struct pvrec_host *row)
     host->is_outdated = release_is_outdated(row->version);
     host->hca = remote_uplinks_has_word(
         smap_get_def(&row->features, "paths", ""), "hca");
-    host->knows_rules = smap_get(&row->features, HOST_FEATURE_RULES);
     host->path = (struct path_host) {
         .name = host->name,
         .unreachable = row->encap_ip[0]

@@ -32,7 +32,6 @@ struct remote_host {
     bool drained;
     bool is_outdated;           /* Its agent is; see common/release-age.h. */
     bool hca;                   /* Does its agent know path hca? */
-    bool knows_rules;           /* Does it ask its switch's rules? */
     struct path_uplink *uplinks;        /* The best first. */
     char *unreachable;          /* agent/peer/peers.c writes it... */
     struct path_host path;      /* ...for this, of the same name. */

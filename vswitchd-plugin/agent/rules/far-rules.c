@@ -205,8 +205,7 @@ send_pair(const struct pair *pair, int far)
     peers_send(peer->host, "rules", json);
 }
 
-/* Tells other hosts what has changed, and ends the pairs that nobody wants.
- * An agent of 0.8.0 reports no companion, and is told nothing. */
+/* Tells other hosts what has changed, and ends the pairs that nobody wants. */
 void
 far_rules_send_news(void)
 {

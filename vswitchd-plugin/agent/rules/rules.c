@@ -9,7 +9,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "agent/cluster/remote-hosts.h"
 #include "agent/port/registry.h"
 #include "agent/port/session.h"
 #include "agent/rules/far-rules.h"
@@ -145,11 +144,7 @@ put_address(struct json *json, const char *name, const struct in6_addr *ip)
 static const char *
 why_partial(const struct port *port, const struct pair_end *peer)
 {
-    const struct remote_host *host
-        = peer->host ? remote_host_lookup(peer->host) : NULL;
-
     return peer->has_companion ? NULL
-           : host && !host->knows_rules ? "its host has an older release"
            : port->separation.has_rules ? "it has no companion" : NULL;
 }
 
