@@ -360,9 +360,6 @@ send_vm_state(struct attach *attach)
         && (attach->state == ATTACH_UP || !attach->port_id)) {
         struct port_msg_vm_state msg = attach->vm_state;
 
-        if (msg.presence == PORT_VM_WAITS && !attach->ids_agreed) {
-            msg.presence = PORT_VM_ABSENT;
-        }
         attach->vm_state_due = false;
         attach_notify_flags(attach, &msg.hdr, PORT_MSG_VM_STATE, sizeof msg,
                             attach->vm_flags);
@@ -521,7 +518,6 @@ handle_reply(struct attach *attach, const struct port_msg_hdr *hdr,
         attach->state = ATTACH_ATTRS;
 
         const struct port_msg_hello_reply *hello = (const void *) hdr;
-        attach->ids_agreed = hello->version >= PORT_MSG_VERSION_IDS;
         attach->stale_agreed = hello->version >= PORT_MSG_VERSION_STALE;
         if (attach->is_stale) {
             attach_report_stale(attach);

@@ -138,7 +138,6 @@ struct attach {
     /* The device of a VM. */
     bool is_vm;                 /* Said in HELLO.  The owner sets it before
                                  * attach_connect(). */
-    bool ids_agreed;            /* It speaks PORT_MSG_VERSION_IDS. */
     bool stale_agreed;          /* It speaks PORT_MSG_VERSION_STALE. */
     bool is_stale;              /* As in VM_STALE.  The owner may set it before
                                  * attach_connect(). */

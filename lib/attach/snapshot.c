@@ -81,7 +81,7 @@ greet(const struct query *q)
     struct port_msg_hello hello = {
         .magic = PORT_MSG_MAGIC,
         .version_min = PORT_MSG_VERSION_OLDEST,
-        .version_max = PORT_MSG_VERSION_IDS,
+        .version_max = PORT_MSG_VERSION_OLDEST,
     };
     struct port_msg_hello_reply reply = { 0 };
     int pidfd = -1;

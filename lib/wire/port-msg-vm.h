@@ -84,7 +84,7 @@ struct port_msg_neighbour {
     uint8_t reserved[2];
 };
 
-/* VM_PORT.  Precedes each reply to ATTRS, from PORT_MSG_VERSION_IDS on.
+/* VM_PORT.  Precedes each reply to ATTRS.
  *
  * A name may pass to another tenant's port, so a device remembers the id.  It
  * ends the session if it later hears neither member equal to that.  The id of
@@ -113,8 +113,7 @@ struct port_msg_vm_dhcp {
     uint16_t mtu;               /* Of the switch's roce uplink; 0: none. */
 };
 
-/* VM_ROUTES.  Precedes the first VM_DHCP, and comes again at each change, from
- * PORT_MSG_VERSION_IDS on. */
+/* VM_ROUTES.  Precedes the first VM_DHCP, and comes again at each change. */
 #define PORT_VM_MAX_ROUTES 28
 struct port_msg_vm_routes {
     struct port_msg_hdr hdr;
@@ -177,7 +176,6 @@ enum port_vm_answer {
     PORT_VM_PORT_IN_USE = EADDRINUSE,   /* On another host. */
     PORT_VM_PORT_DOWN = EPERM,          /* It would not follow the VM here. */
     PORT_VM_NO_ROCE = ENETUNREACH,      /* The VM would lose that path. */
-    PORT_VM_OLD_HOST = ENOPROTOOPT,     /* Only from release 0.8.0. */
     PORT_VM_HOST_UNFIT = ENONET,        /* It cannot serve connections. */
 
     /* The endpoint's own.  The last also answers an unknown step. */

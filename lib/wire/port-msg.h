@@ -49,9 +49,7 @@
 #include <stdint.h>
 
 #define PORT_MSG_MAGIC 0x50565244u      /* "PVRD" */
-#define PORT_MSG_VERSION_OLDEST 3       /* An earlier one is refused. */
-#define PORT_MSG_VERSION_IDS 4          /* Adds VM_PORT, VM_ROUTES and
-                                         * PORT_VM_WAITS. */
+#define PORT_MSG_VERSION_OLDEST 4       /* An earlier one is refused. */
 #define PORT_MSG_VERSION_STALE 5        /* Adds VM_STALE and
                                          * PORT_VM_HAS_RUN. */
 
@@ -326,7 +324,7 @@ struct port_msg_release {
  * With PORT_CONNECT_KERNEL the QP is of a guest's kernel, and is not to be
  * offloaded if its peer is a port.
  *
- * A CONNECT without PORT_CONNECT_CAN_REST is refused. */
+ * Release 0.9.0 refuses a CONNECT without PORT_CONNECT_CAN_REST. */
 #define PORT_CONNECT_TRAVELS 1
 #define PORT_CONNECT_KERNEL 2
 #define PORT_CONNECT_UNTOUCHED 4

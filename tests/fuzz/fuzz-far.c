@@ -312,7 +312,7 @@ guest_open(struct guest *g)
                .hdr.flags = PORT_HELLO_HCA | PORT_HELLO_SOCKETS
                             | (g == &guests[1]) * PORT_HELLO_VM,
                .magic = PORT_MSG_MAGIC, .version_min = PORT_MSG_VERSION_OLDEST,
-               .version_max = PORT_MSG_VERSION_IDS);
+               .version_max = PORT_MSG_VERSION_OLDEST);
     GUEST_SEND(g, lease, PORT_MSG_LEASE, 2, .kind = PORT_LEASE_QP,
                .first = FIRST_QPN, .count = N_QPS);
     GUEST_SEND(g, cm_listen, PORT_MSG_CM_LISTEN, 3, .own = { 1 },
@@ -355,9 +355,8 @@ guest_act(const struct step *s, struct fuzz_input *in)
     switch (op % 8) {
     case 0: case 1:
         u.connect = (struct port_msg_connect) {
-            .hdr.flags = PORT_CONNECT_CAN_REST
-                         | (n & 1 ? PORT_CONNECT_TRAVELS
-                            : n & 8 ? PORT_CONNECT_KERNEL : 0),
+            .hdr.flags = n & 1 ? PORT_CONNECT_TRAVELS
+                         : n & 8 ? PORT_CONNECT_KERNEL : 0,
             .qpn = s->near.qpn, .peer_qpn = s->far.qpn, .qp_type = PORT_QP_RC,
             .binding = n / 4 % 2, .channel = n & 2 ? g->channel : 0,
         };

@@ -30,7 +30,6 @@ def counted(data):
 def said(name, flags=0, **values):
     """For fuzz_guest_say()."""
     body = message(name, **values)[16:]
-    flags |= port_client.CAN_REST * (name == 'connect')
     n_bytes = max(len(body.rstrip(b'\0')), min(len(body), 48))
     return (struct.pack('=BBH', pm.LAYOUTS[name][0], FD_KINDS.get(name, 0),
                         flags) + counted(body[:n_bytes]))
@@ -112,7 +111,7 @@ def attach():
 
     ones = struct.pack('=I', 1)
     ready = (told(port_client.HELLO,
-                  struct.pack('=IHHIIQ', port_client.MAGIC, 3, 0, 1, 1, 1))
+                  struct.pack('=IHHIIQ', port_client.MAGIC, 4, 0, 1, 1, 1))
              + told(port_client.ATTRS, bytes(144) + b'\1\2\0\4' + 10 * ones))
     yield ready + told(port_client.CHANNEL, 2 * ones, 2)
     yield ready + b'\0\1\0\1' + told(port_client.LEASE, 3 * ones)

@@ -22,8 +22,7 @@ RELEASE, CONNECT, DISCONNECT = 16, 17, 18
 CHANNEL, BOUND, ANSWER, REVOKE, CHANGED = 32, 33, 34, 35, 36
 WANT_LANE, LANE = 24, 40
 RESOLVE, RESOLVED, PEER_GIDS, RATE = 19, 37, 38, 44
-VERSION, OLDEST_VERSION = 4, 3
-CAN_REST = 8                    # A flag of each CONNECT.
+VERSION = 4
 WAITING, NO_TARGET, REFUSED = 1, 2, 3
 MAGIC = 0x50565244
 QP, CQ, MR = 1, 2, 3
@@ -122,7 +121,7 @@ class Endpoint:
                 self.notices.append(m)
         return not self.notices
 
-    def hello_body(self, magic=MAGIC, low=OLDEST_VERSION, high=VERSION):
+    def hello_body(self, magic=MAGIC, low=VERSION, high=VERSION):
         return struct.pack("=IHH16s", magic, low, high, b"agent-client")
 
     def hello(self):
@@ -162,7 +161,7 @@ class Endpoint:
     def wish(self, qpn, gid, peer, channel=0, index=0, kind=2, flags=0):
         self.send(packet(CONNECT, struct.pack("=II16sIB3xI", qpn, peer, gid,
                                               index, kind, channel),
-                         flags=flags | CAN_REST))
+                         flags=flags))
 
     def answer(self):
         m = self.notice(ANSWER)

@@ -8,8 +8,7 @@ import os
 import socket
 import struct
 
-from port_client import (
-    ATTRS, CAN_REST, MAGIC, OLDEST_VERSION, VERSION, Closed, Endpoint, packet)
+from port_client import ATTRS, MAGIC, VERSION, Closed, Endpoint, packet
 
 # Flags of hello.
 HCA, RESUMES, VM, RATE, SOCKETS, ROCE_EXT, READER, MARKS = (
@@ -58,7 +57,7 @@ LAYOUTS = {
     'roce-denied': (65, 'gid:16s'),
     'roce-tap': (66, ''),
 }
-DEFAULTS = {'magic': MAGIC, 'low': OLDEST_VERSION, 'high': VERSION, 'kind': 1,
+DEFAULTS = {'magic': MAGIC, 'low': VERSION, 'high': VERSION, 'kind': 1,
             'count': 1, 'mgid': b'\xff',
             'own': b'1', 'service': 0x1061000, 'on': 1,
             'qp_type': 2, 'n_lanes': 1, 'state': 1, 'op': 1, 'n_marks': 1,
@@ -76,7 +75,6 @@ def message(name, flags=0, xid=1000, **values):
     kind, members = LAYOUTS[name][0], members_of(name)
     assert set(values) <= set(dict(members)), (name, values)
     values = {**DEFAULTS, **values}
-    flags |= CAN_REST * (name == 'connect')
     body = b''.join(
         struct.pack('=' + form, values.get(member, b'' if 's' in form else 0))
         for member, form in members)

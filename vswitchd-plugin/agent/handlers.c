@@ -174,7 +174,6 @@ handle_hello(struct session *s, const struct port_msg_hdr *hdr, int fds[])
     reply.hdr.flags = hdr->flags & PORT_HELLO_ECHOED;
     if (hdr->flags & PORT_HELLO_VM) {
         vm_session_begin(s);
-        s->vm->takes_port = msg->version_max >= PORT_MSG_VERSION_IDS;
         s->vm->takes_stale = msg->version_max >= PORT_MSG_VERSION_STALE;
         stuck_vms_update(s->port);
     }

@@ -40,7 +40,7 @@ handle_hello(struct fake_agent *agent, struct fake_session *s,
     size_t size = counters_size_with_marks(FAKE_MAX_ROWS);
     const int fds[] = { fake_memory(size), agent->pins_fds[s->port] };
     struct port_msg_hello_reply reply = {
-        .magic = PORT_MSG_MAGIC, .version = PORT_MSG_VERSION_IDS,
+        .magic = PORT_MSG_MAGIC, .version = PORT_MSG_VERSION_OLDEST,
         .pins_slot = fake_pins_join(agent, s),
         .session = s->id, .counters_rows = FAKE_MAX_ROWS,
         .namespace_id = s->port + 1,

@@ -14,7 +14,6 @@ import os
 import re
 import shutil
 import socket
-import struct
 import subprocess
 import sys
 from pathlib import Path
@@ -52,22 +51,13 @@ def say_hello(flags, version):
 
 def test_libraries():
     who = f'pid {os.getpid()}'
-    assert not say_hello(pm.READER, 1) and not say_hello(0, 3)
+    assert not say_hello(0, 4)
     assert who not in doctor()
-    assert say_hello(0, 1) == errno.EPROTONOSUPPORT
-    check_told(who, 'restart it with the installed library')
-    assert say_hello(pm.VM, 2) == errno.EPROTONOSUPPORT
+    assert say_hello(0, 3) == errno.EPROTONOSUPPORT
+    check_told(who, '0.8.0 or earlier; restart it with the installed library')
+    assert say_hello(pm.VM, 3) == errno.EPROTONOSUPPORT
     check_told(who, 'restart its VM')
-
-    with pm.Guest('h1p2', high=3, comm=b'sixth') as guest:
-        guest.send(port_client.packet(port_client.CONNECT, pm.message(
-            'connect', qpn=guest.qpn, peer_qpn=guest.qpn,
-            gid=guest.address)[16:]))
-        assert guest.heard() == {'answer'}
-        assert struct.unpack_from('3I', guest.last['answer']) == (
-            guest.qpn, port_client.REFUSED, errno.EPROTONOSUPPORT)
-        assert b'restart the program' in guest.last['answer']
-    check_told('(sixth) is refused')
+    assert say_hello(pm.READER, 1) == errno.EPROTONOSUPPORT
 
 
 def greet():

@@ -13,7 +13,6 @@
 #include "agent/connect/wish-answer.h"
 #include "agent/connect/wish.h"
 #include "agent/port/lease.h"
-#include "agent/port/outdated.h"
 #include "agent/port/port.h"
 #include "agent/port/session.h"
 #include "agent/port/vm-session.h"
@@ -95,8 +94,7 @@ connect_handle_connect(struct session *s, const struct port_msg_hdr *hdr,
                        int fds[] OVS_UNUSED)
 {
     const struct port_msg_connect *msg = (const void *) hdr;
-    if (!check_connect(s, msg) || outdated_refuses_connect(s, msg)
-        || vm_session_leaves(s)) {
+    if (!check_connect(s, msg) || vm_session_leaves(s)) {
         return;
     }
 

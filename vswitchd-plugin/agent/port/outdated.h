@@ -7,19 +7,16 @@
 /* Endpoints of releases that are no longer served.
  * ================================================
  *
- * A library up to 0.5.0 shows by its HELLO, and one of 0.6.0 by its CONNECT.
- * The agent refuses those messages.  The port then has a warning that names
- * the process and the remedy, for ten minutes after the last refusal.
+ * The agent refuses the HELLO of such an endpoint.  The port then has a
+ * warning that names the process and the remedy, for ten minutes after the
+ * last refusal.
  *
- * Place: agent/handlers.c and agent/connect/connect-msg.c. */
+ * Place: agent/handlers.c. */
 
-struct port_msg_connect;
 struct port_msg_hello;
 struct session;
 
 bool outdated_refuses_hello(const struct session *,
                             const struct port_msg_hello *);
-bool outdated_refuses_connect(struct session *,
-                              const struct port_msg_connect *);
 
 #endif /* agent/port/outdated.h */

@@ -81,7 +81,7 @@ tell_dhcp(struct session *s)
     const struct port_options *options = &s->port->options;
     struct port_msg_vm_dhcp msg = { .address = 0 };
 
-    if (options->dhcp && s->vm->takes_port) {
+    if (options->dhcp) {
         tell_routes(s);
     }
     port_msg_init(&msg.hdr, PORT_MSG_VM_DHCP, sizeof msg, 0);
@@ -182,8 +182,7 @@ tell_port(struct session *s)
     session_send(s, &msg, sizeof msg, NULL, 0);
 }
 
-/* Sends VM_PORT, VM_SETTINGS and VM_DHCP to 's', if it is a VM's device that
- * knows them. */
+/* Sends VM_PORT, VM_SETTINGS and VM_DHCP to 's', if it is a VM's device. */
 void
 vm_session_tell_settings(struct session *s)
 {
@@ -192,10 +191,8 @@ vm_session_tell_settings(struct session *s)
         .max_pause_us = s->port->options.max_pause_us,
     };
 
-    if (s->vm && s->vm->takes_port) {
-        tell_port(s);
-    }
     if (s->vm) {
+        tell_port(s);
         port_msg_init(&msg.hdr, PORT_MSG_VM_SETTINGS, sizeof msg, 0);
         session_send(s, &msg, sizeof msg, NULL, 0);
         tell_dhcp(s);

@@ -29,7 +29,6 @@ struct session;
 
 struct vm_session {
     bool has_crashed;           /* Its predecessor has. */
-    bool takes_port;            /* It knows VM_PORT and VM_ROUTES. */
     bool takes_stale;           /* It knows VM_STALE. */
     bool is_stale;              /* Its guest is; see staleness.h. */
     bool leaves;                /* Its VM_LEAVE was accepted. */

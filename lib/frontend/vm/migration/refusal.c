@@ -33,8 +33,6 @@ refusal_of_answer(int answer)
         return REFUSAL_PORT_DOWN;
     case PORT_VM_NO_ROCE:
         return REFUSAL_NO_ROCE;
-    case PORT_VM_OLD_HOST:
-        return REFUSAL_OLD_HOST;
     case PORT_VM_HOST_UNFIT:
         return REFUSAL_HOST_UNFIT;
     case PORT_VM_OTHER_TERMS:
@@ -51,9 +49,8 @@ bool
 refusal_has_detail(enum refusal refusal)
 {
     return refusal == REFUSAL_QP_BUSY || refusal == REFUSAL_PEER_AWAY
-           || refusal == REFUSAL_PORT_IN_USE || refusal == REFUSAL_OLD_HOST
-           || refusal == REFUSAL_HOST_UNFIT || refusal == REFUSAL_OTHER_TERMS
-           || refusal == REFUSAL_NO_RETURN;
+           || refusal == REFUSAL_PORT_IN_USE || refusal == REFUSAL_HOST_UNFIT
+           || refusal == REFUSAL_OTHER_TERMS || refusal == REFUSAL_NO_RETURN;
 }
 
 static const char *const explanations[N_VM_REFUSALS] = {
@@ -87,9 +84,6 @@ static const char *const explanations[N_VM_REFUSALS] = {
     [REFUSAL_NO_ROCE] =
         "it would lose path roce; give this host a roce uplink with the "
         "source's MTU, and run pvrdma-vm as the VMs' user",
-    [REFUSAL_OLD_HOST] =
-        "a host of the switch has an older agent, which the log of "
-        "ovs-pvrdmad names; upgrade it",
     [REFUSAL_HOST_UNFIT] =
         "this host cannot serve its connections; mend that, or choose another "
         "host",
