@@ -250,11 +250,11 @@ attach_open_pidfd(int *fdp)
 static uint16_t
 get_hello_flags(const struct attach *attach)
 {
-    return PORT_HELLO_OF_ALL | (attach->can_hca ? PORT_HELLO_HCA : 0)
-           | (attach->can_roce ? PORT_HELLO_ROCE | PORT_HELLO_OF_ROCE : 0)
+    return (attach->can_hca ? PORT_HELLO_HCA : 0)
+           | (attach->can_roce ? PORT_HELLO_ROCE : 0)
            | (attach->can_direct ? PORT_HELLO_DIRECT : 0)
            | (attach->makes_sockets ? PORT_HELLO_SOCKETS : 0)
-           | (attach->is_vm ? PORT_HELLO_VM | PORT_HELLO_OF_VM : 0)
+           | (attach->is_vm ? PORT_HELLO_VM : 0)
            | (attach->was_up ? PORT_HELLO_RESUMES : 0);
 }
 

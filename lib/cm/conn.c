@@ -60,7 +60,6 @@ send_msg(const struct cm_conn *conn, struct cm_msg msg)
         return;
     }
     msg.version = CM_MSG_VERSION;
-    msg.flags |= CM_MSG_KNOWS_SUMS;
     msg.from = htonl(conn->number);
     msg.to = htonl(conn->peer_number);
     memcpy(out.own_gid, conn->own_gid, sizeof out.own_gid);
@@ -460,7 +459,7 @@ handle_sum(struct cm_table *table, const struct port_msg_cm *in,
         && (n != ntohl(msg->qpn) || sum != ntohl(msg->psn))) {
         send_back(table, in, (struct cm_msg) {
             .version = CM_MSG_VERSION, .kind = CM_MSG_KEEP,
-            .flags = CM_MSG_KNOWS_SUMS | CM_MSG_SUM_DIFFERS,
+            .flags = CM_MSG_SUM_DIFFERS,
             .from = msg->to, .to = msg->from,
         });
     }

@@ -26,11 +26,8 @@
  * Bits 31..24 of w1 say how much follows the message at least, in units of
  * CHAN_STREAM_UNIT bytes: it was there to be sent when this was, or will be as
  * soon as there is room, so a receiver that sleeps need not be woken for each
- * packet.  A hint, 0 where in doubt.
- *
- * The hint is ignored in a message with at most 4 KiB of payload, where
- * release 0.8.0 sets its lowest bit.  That release delays its ACKs for a peer
- * that does the same, so the hint must be 0 there.
+ * packet.  A hint, 0 where in doubt, and ignored after at most 4 KiB of
+ * payload.
  *
  * The stream has no beginning of its own: what versions are spoken, and who
  * may, the agents settle before they hand it over.  Nor has it an end: it is

@@ -114,8 +114,7 @@ struct cm_msg {
  * there, and the endpoint would end that one's connection as stale. */
 #define CM_MSG_QPN_VIRTUAL 1
 
-/* In each message, since release 0.8.0 tests for it. */
-#define CM_MSG_KNOWS_SUMS 2
+/* Release 0.9.0 sets 2 in each message.  Nothing reads it. */
 
 /* This KEEP stands for all established connections between the two sessions
  * and GIDs.  'qpn' is their number, and 'psn' the sum of their cm_msg_term()s.

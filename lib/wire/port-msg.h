@@ -166,15 +166,8 @@ struct port_ticket {
 #define PORT_HELLO_TRAFFIC 64   /* See TRAFFIC. */
 #define PORT_HELLO_ROCE 32768   /* See port-msg-roce.h. */
 
-/* Release 0.8.0 tests for these flags, so they are sent.  Nothing here reads
- * them: each endpoint, each VM's device and each holder of a tap has them, and
- * the reply repeats some. */
-#define PORT_HELLO_OF_ALL (8 | 128 | 256 | 512)
-#define PORT_HELLO_OF_VM (2048 | 4096 | 8192 | 16384)
-#define PORT_HELLO_OF_ROCE 32
-#define PORT_HELLO_ECHOED                                               \
-    (PORT_HELLO_VM | PORT_HELLO_TRAFFIC | PORT_HELLO_ROCE               \
-     | PORT_HELLO_OF_ROCE | 8 | 128 | 256 | 4096)
+/* Release 0.9.0 also sets 8, 32, 128 to 512, and 2048 to 16384, and its reply
+ * repeats some flags.  Nothing reads those. */
 
 struct port_msg_hello {
     struct port_msg_hdr hdr;

@@ -84,9 +84,9 @@ static const struct method {
                "in_reason ?wanted ?tunnel ?nic ?heard ?passes", false },
     { "busy", "?reason", false },
     { "open", "channel #lane #generation relay " ENDS " " UPLINK " ?direct "
-              "?probes ?upgrade", false },
+              "?upgrade", false },
     { "opened", "channel lane generation ticket relay " UPLINK " ?address "
-                "tcp_port greeting proof ?probes", false },
+                "tcp_port greeting proof", false },
     { "later", "channel lane reason ?generation ?relay", false },
     { "refused", "channel reason ?peer_gone", false },
     { "close", "channel reason ?peer_gone", false },
@@ -479,7 +479,7 @@ make_members(const struct step *s, bool is_reply)
         "\"guest_reason\":\"why\",\"size\":1,\"data\":\"01\",\"count\":1,"
         "\"marks\":\"000001000000010000000001\",\"hca\":true,\"gone\":true,"
         "\"transport\":true,\"carry\":true,\"mtu\":1024,\"relay\":0,"
-        "\"probes\":1,\"upgrade\":true,\"out\":0,\"in\":4,"
+        "\"upgrade\":true,\"out\":0,\"in\":4,"
         "\"out_reason\":\"\",\"in_reason\":\"why\",\"wanted\":true,"
         "\"heard\":true,\"passes\":true,\"nic\":{\"vlan\":1},"
         "\"tunnel\":{\"src\":\"020000000001\",\"dst\":\"020000000002\","

@@ -19,8 +19,8 @@ from port_messages import gid_of, message       # noqa: E402
 CHANNEL = 0xc4a20000            # Plus an index: see agent-guest.c.
 FD_KINDS = {'direct-share': 1, 'socket': 3, 'held-stream': 3}
 QPN, NATIVE = 0x100, gid_of('10.0.0.9')
-ALL_FLAGS = pm.HCA | pm.RATE | pm.MARKS | pm.DIRECT | pm.SOCKETS
-VM_FLAGS = ALL_FLAGS | pm.VM | pm.LEAVE | pm.SETTINGS | pm.DETAIL | pm.ROCE
+ALL_FLAGS = pm.HCA | pm.DIRECT | pm.SOCKETS
+VM_FLAGS = ALL_FLAGS | pm.VM | pm.ROCE
 
 
 def counted(data):

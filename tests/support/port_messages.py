@@ -11,10 +11,8 @@ import struct
 from port_client import ATTRS, MAGIC, VERSION, Closed, Endpoint, packet
 
 # Flags of hello.
-HCA, RESUMES, VM, RATE, SOCKETS, ROCE_EXT, READER, MARKS = (
-    1 << bit for bit in range(8))
-DIRECT, SETTINGS, LEAVE, DETAIL, DHCP, ROCE = (
-    1 << bit for bit in range(10, 16))
+HCA, RESUMES, VM, SOCKETS, READER = 1, 2, 4, 16, 64
+DIRECT, ROCE = 1024, 32768
 
 FIRST_NOTICE = 16               # Lower types are requests, and have an xid.
 ATTACH = 'qpn _ mgid:16s'

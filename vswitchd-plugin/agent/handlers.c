@@ -171,7 +171,6 @@ handle_hello(struct session *s, const struct port_msg_hdr *hdr, int fds[])
         .namespace_id = s->port->namespace_id,
     };
     port_msg_init(&reply.hdr, PORT_MSG_HELLO, sizeof reply, hdr->xid);
-    reply.hdr.flags = hdr->flags & PORT_HELLO_ECHOED;
     if (hdr->flags & PORT_HELLO_VM) {
         vm_session_begin(s);
         s->vm->takes_stale = msg->version_max >= PORT_MSG_VERSION_STALE;

@@ -57,7 +57,6 @@ handle_hello(struct fake_agent *agent, struct fake_session *s,
     }
     port_msg_init(&reply.hdr, PORT_MSG_HELLO, sizeof reply, hdr->xid);
     s->is_vm = hdr->flags & PORT_HELLO_VM;
-    reply.hdr.flags = hdr->flags & PORT_HELLO_ECHOED;
     fake_session_send(s, &reply, sizeof reply, fds, 2);
     close(fds[0]);
 }

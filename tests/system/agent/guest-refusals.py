@@ -21,7 +21,7 @@ import port_messages as pm                              # noqa: E402
 from commands import appctl, run_tests, vsctl, wait_for  # noqa: E402
 from port_messages import Guest                         # noqa: E402
 
-ALL = pm.MARKS | pm.DIRECT | pm.VM | pm.ROCE
+ALL = pm.DIRECT | pm.VM | pm.ROCE
 BITS_24 = 0xffffff
 MAX_MEMBERS = 448
 IPPROTO_MPTCP = 262
@@ -163,7 +163,7 @@ def test_lowered_limits():
     """A VM above a limit gets no more, and may not leave: it could not get
     its objects again."""
     for kind, option in enumerate(('max-qp', 'max-cq', 'max-mr'), 1):
-        with Guest('p2', pm.VM | pm.LEAVE) as guest:
+        with Guest('p2', pm.VM) as guest:
             guest.lease(kind, count=20)
             port_client.set_options('p2', **{option: 10})
             assert answers(guest, 'lease', kind=kind) == {
@@ -175,7 +175,7 @@ def test_lowered_limits():
 
 def test_leaving():
     """A VM that has begun to leave makes no new connection."""
-    with Guest('p2', pm.VM | pm.LEAVE) as vm, Guest('p1') as peer:
+    with Guest('p2', pm.VM) as vm, Guest('p1') as peer:
         answers(vm, 'cm-listen')
         answers(vm, 'vm-leave')
         assert not vm.word('vm-leave')
@@ -212,8 +212,8 @@ def test_others_services():
 
 
 @contextlib.contextmanager
-def connected(port='p2', flags=pm.MARKS | pm.DIRECT, order=1):
-    with Guest('p1', pm.MARKS | pm.DIRECT) as a, Guest(port, flags) as b:
+def connected(port='p2', flags=pm.DIRECT, order=1):
+    with Guest('p1', pm.DIRECT) as a, Guest(port, flags) as b:
         for one, other in ((a, b), (b, a))[::order]:
             answers(one, 'connect', gid=other.address, peer_qpn=other.qpn)
         a.heard()

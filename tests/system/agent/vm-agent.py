@@ -28,7 +28,7 @@ GUEST_MAC = "52:54:00:00:00:01"
 
 
 class Device(Endpoint):
-    """An endpoint whose HELLO has 'flags'; 'agreed' has the reply's."""
+    """An endpoint whose HELLO has 'flags'."""
 
     def __init__(self, port, flags=HELLO_VM):
         Place.rundir = rundir(port[:2])
@@ -37,7 +37,7 @@ class Device(Endpoint):
         self.send(packet(HELLO, self.hello_body(), 1, flags=flags), [pidfd])
         os.close(pidfd)
         self.xid = 1
-        _, kind, self.agreed, _, status = struct.unpack_from(
+        _, kind, _, _, status = struct.unpack_from(
             "=IHHII", self.sock.recv(4096))
         assert (kind, status) == (HELLO, 0)
 
@@ -108,15 +108,14 @@ def test_shown():
     set_user(on("h1", "id", "-u").strip())
     settle()
 
-    # An endpoint that does not ask sees no flag, and may not use the messages.
+    # An endpoint that does not ask may not use the messages.
     for kind, size in (VM_STATE, 264), (NEIGHBOUR, 24):
         process = Device("h1p2", flags=0)
-        assert process.agreed == 0 and shown_vm("h1p2") is None
+        assert shown_vm("h1p2") is None
         process.send(packet(kind, bytes(size)))
         assert process.is_closed()
 
     vm = Device("h1p1")
-    assert vm.agreed == HELLO_VM
     assert "\n    vm\n" in show("h1", "h1p1")
     vm.report(20, b"set options:ip")
     assert shown_vm("h1p1") == {"device_version": 20, "relayed": False,

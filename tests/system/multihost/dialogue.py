@@ -56,9 +56,8 @@ class Dialogue(contextlib.ExitStack):
     def __init__(self, number, flags=0, port='h1p1', **hello):
         super().__init__()
         self.host, self.third = Host(number), Host(9 - number)
-        self.guest = self.enter_context(pm.Guest(port, flags | pm.MARKS,
-                                                 **hello))
-        self.other = self.enter_context(pm.Guest(port, flags | pm.MARKS))
+        self.guest = self.enter_context(pm.Guest(port, flags, **hello))
+        self.other = self.enter_context(pm.Guest(port, flags))
         self.gid = socket.inet_ntop(socket.AF_INET6, self.guest.address)
         self.peer = dict(gid=pm.gid_of(self.host.gid), peer_qpn=QPN,
                          qpn=self.guest.qpn)

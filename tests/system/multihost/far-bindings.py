@@ -262,7 +262,7 @@ def test_restart():
     def note_ticket(name='channel'):
         tickets.append(d.guest.last[name][-256:])
 
-    flags, tickets = pm.HCA | pm.RATE | pm.DIRECT | pm.MARKS, []
+    flags, tickets = pm.HCA | pm.DIRECT, []
     add_uplinks()
     with Dialogue(0, flags) as d:
         d.wish()

@@ -648,7 +648,7 @@ def test_floods():
 
 def test_transport():
     add_uplinks()
-    for flags in 0, pm.HCA | pm.RATE:
+    for flags in 0, pm.HCA:
         with Dialogue(0, flags) as d:
             d.host.say('wish', **d.wish(transport=True))
             d.host_says('open', 'opened', d.opening())
@@ -676,7 +676,7 @@ def test_transport():
                 fall_behind(d)
                 d.host.say('transport-open', **attempt, **END)
                 assert 'transport-end' in d.host.heard()
-    with Dialogue(9, pm.HCA | pm.RATE) as d:
+    with Dialogue(9, pm.HCA) as d:
         d.host_says('wish', 'open', d.wish(transport=True))
         d.accept()
         d.host.say('bound', **d.channel, **d.qpns)

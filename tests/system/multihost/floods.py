@@ -46,7 +46,7 @@ class End(pm.Guest):
 
     def __init__(self, port):
         pc.Place.rundir = rundir(port[:2])
-        super().__init__(port, pm.MARKS | pm.DIRECT | pm.HCA)
+        super().__init__(port, pm.DIRECT | pm.HCA)
 
     def recv_any(self, timeout):
         *message, fds = super().recv_any(timeout)

@@ -233,18 +233,6 @@ judge(uint32_t logged, uint32_t seen, int64_t changed_ms)
     return path;
 }
 
-static bool
-is_live_for_0_8(struct gateway_path path)
-{
-    struct ds text = DS_EMPTY_INITIALIZER;
-
-    gateway_path_format(&path, &text);
-
-    bool is_live = strstr(ds_cstr(&text), "/live");
-    ds_destroy(&text);
-    return is_live;
-}
-
 static void
 test_handover_judges_paths(void)
 {
@@ -256,10 +244,6 @@ test_handover_judges_paths(void)
     CU_ASSERT(judge(0, 0, 51).state == GATEWAY_PATH_SETTLING);
     CU_ASSERT(judge(0, some, 0).ana == some);
     CU_ASSERT(judge(77, some, 0).ana == 77);
-
-    CU_ASSERT(is_live_for_0_8(plain));
-    CU_ASSERT(!is_live_for_0_8(judge(0, 0, 51)));
-    CU_ASSERT(!is_live_for_0_8(judge(GATEWAY_ANA_NONE, 0, 0)));
 }
 
 CU_TestInfo handover_tests[] = {

@@ -132,9 +132,8 @@ greet(struct attach *attach, int listener)
     CU_ASSERT_FATAL(!attach_connect(attach));
     int sock = accept(listener, NULL, NULL);
     CU_ASSERT_FATAL(recv(sock, &hello, sizeof hello, 0) == sizeof hello);
-    CU_ASSERT_EQUAL(hello.hdr.flags, 0x7b8c);   /* As in release 0.8.0. */
+    CU_ASSERT_EQUAL(hello.hdr.flags, PORT_HELLO_VM);
     port_msg_init(&reply.hdr, PORT_MSG_HELLO, sizeof reply, hello.hdr.xid);
-    reply.hdr.flags = hello.hdr.flags & PORT_HELLO_ECHOED;
     send_with_fds(sock, &reply.hdr);
     attach_run(attach);
     return sock;

@@ -1322,7 +1322,6 @@ test_cm_sums_of_others(void)
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
         play(rows[i].letters);
         struct cm_msg m = peer_msg(CM_MSG_KEEP);
-        m.flags = CM_MSG_KNOWS_SUMS;
         peer_sends(m);
         drain();
 

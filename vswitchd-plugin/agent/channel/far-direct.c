@@ -111,7 +111,6 @@ far_direct_put_open(struct channel *c, unsigned int lane, struct json *json)
     if (s->asked == STREAM_DIRECT) {
         d->next_cause = RELAY_NO_CAUSE;
         far_put_number(json, "direct", CHAN_STREAM_VERSION);
-        far_put_number(json, "probes", DIRECT_STREAM_PROBES_VERSION);
     } else {
         d->next_cause = get_drivers_cause(c, d);
     }
@@ -145,7 +144,6 @@ far_direct_put_opened(const struct far_direct *d,
         far_put_number(json, "tcp_port", offer->port);
         far_put_bytes(json, "greeting", offer->ticket, sizeof offer->ticket);
         far_put_bytes(json, "proof", offer->proof, sizeof offer->proof);
-        far_put_number(json, "probes", DIRECT_STREAM_PROBES_VERSION);
     }
 }
 

@@ -10,7 +10,7 @@
  * "open" and "opened" each have the sender's enum relay_cause as "relay".
  * With "direct" the driver asks for a direct stream, and "opened" may then
  * have a listener's offer.  If the attempt fails, the driver asks again, with
- * the failure as its cause.  Both messages have "probes", for release 0.8.0.
+ * the failure as its cause.
  *
  * With "upgrade" in "open" the lane has a stream that works.  Either agent
  * then ends a failed attempt by "later" with its "relay", and that stream

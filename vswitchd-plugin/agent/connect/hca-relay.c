@@ -197,11 +197,6 @@ hca_relay_handle_key(struct session *s, const struct port_msg_hdr *hdr,
         far_put_number(json, "rkey", msg->rkey);
         far_put_number(json, "hca_rkey", msg->hca_rkey);
         far_put_number(json, "error", msg->error);
-
-        /* Release 0.8.0 requires these. */
-        far_put_number(json, "qpn", 0);
-        far_put_number(json, "peer_qpn", 0);
-        far_put_number(json, "number", 0);
         peers_send(c->far->host, "hca-key", json);
     }
 }

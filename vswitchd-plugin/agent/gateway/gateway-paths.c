@@ -117,21 +117,15 @@ gateway_path_equals(const struct gateway_path *a, const struct gateway_path *b)
            && a->n_bytes == b->n_bytes;
 }
 
-/* Appends the word for 'path' to 'ds', after a blank unless 'ds' is empty.
- * The word says "live" only of a path that can stand in for any other. */
+/* Appends the word for 'path' to 'ds', after a blank unless 'ds' is empty. */
 void
 gateway_path_format(const struct gateway_path *path, struct ds *ds)
 {
-    bool is_limited = path->state == GATEWAY_PATH_SETTLING
-                      || (path->state == GATEWAY_PATH_LIVE
-                          && path->ana > GATEWAY_ANA_ALL);
     char address[INET6_ADDRSTRLEN];
 
     value_format_ip(&path->array, address);
     ds_put_format(ds, "%s%s/%016"PRIx64"/%s", ds->length ? " " : "", address,
-                  path->subsystem,
-                  state_names[is_limited ? GATEWAY_PATH_PARTIAL
-                                         : path->state]);
+                  path->subsystem, state_names[path->state]);
 }
 
 static bool

@@ -38,8 +38,6 @@
 /* The longest wait for an endpoint, which may be stopped. */
 #define DIRECT_STREAM_ENDPOINT_MS 3000
 
-#define DIRECT_STREAM_PROBES_VERSION 1
-
 struct direct_offer {
     struct in6_addr ip;         /* Of the listener. */
     uint16_t port;
