@@ -584,7 +584,7 @@ run_all(const char *args, struct ctl_command *commands, size_t n)
     ovsdb_idl_set_leader_only(idl, pvctl_options.leader_only);
     run_prerequisites(commands, n, idl);
     hostnames_pre(idl);
-    ovsdb_idl_add_table(idl, &pvrec_table_native_endpoint); /* Its schema. */
+    ovsdb_idl_add_table(idl, &pvrec_table_gateway_path);    /* Its schema. */
     deadline_describe(xasprintf(
         "%s does not answer, and a change may or may not be stored; check "
         "that its servers run, most of them in a cluster", pvctl_options.db));

@@ -18,7 +18,7 @@
 #include "ovsdb-idl.h"
 #include "ovsdb/pvrdma-idl.h"
 
-#define SCHEMA_OLDEST "1.5.0"
+#define SCHEMA_OLDEST "1.6.0"
 
 #define SCHEMA_REMEDY                                                   \
     "convert it with \"pvrdma-cluster convert\" on one of its servers, " \
@@ -37,8 +37,7 @@ schema_version_is_refused(const char *version)
 static inline bool
 schema_is_refused(const struct ovsdb_idl *idl)
 {
-    return !ovsdb_idl_server_has_column(idl,
-                                        &pvrec_native_endpoint_col_protocol);
+    return !ovsdb_idl_server_has_table(idl, &pvrec_table_gateway_path);
 }
 
 /* Does the server of 'idl', which is connected, have all of our schema? */

@@ -227,7 +227,7 @@ def test_refused(files):
         done = try_ctl(words)
         assert done.returncode and remedy in done.stderr, done
     wait_for('the refusal', lambda: remedy in appctl('pvrdma/show'))
-    assert 'schema before 1.5.0' in Path(
+    assert 'schema before 1.6.0' in Path(
         os.environ['OVS_LOGDIR'], 'h1-ovs-pvrdmad.log').read_text()
     found = attempt('pvrdma-ctl', 'doctor', host='h1').stdout.splitlines()
     assert [line for line in found if line.split()[:2] == ['FAIL', 'database']

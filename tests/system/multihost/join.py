@@ -152,7 +152,7 @@ def test_refusals():
             wait_for('the old server', lambda: not attempt(
                 'ovsdb-client', 'list-dbs', 'tcp:10.1.0.1:6650',
                 host='h1').returncode)
-            refused('h2', ('host-join 10.1.0.1:6650', 'schema before 1.5.0',
+            refused('h2', ('host-join 10.1.0.1:6650', 'schema before 1.6.0',
                            'pvrdma-cluster convert'))
         finally:
             old.terminate()

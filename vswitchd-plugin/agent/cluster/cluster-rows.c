@@ -468,15 +468,10 @@ set_arrays(const struct pvrec_port_binding *row, const struct sset *addresses,
 /* The last agent's lost arrays stay until this one has read them, and its
  * crash until the next. */
 static void
-set_health(const struct rows *rows, const struct pvrec_port_binding *row,
-           const struct port *port)
+set_health(const struct pvrec_port_binding *row, const struct port *port)
 {
     const struct port_health *h = &port->health;
 
-    if (!ovsdb_idl_server_has_column(rows->idl,
-                                     &pvrec_port_binding_col_lost_arrays)) {
-        return;
-    }
     if (port->knows_lost_arrays) {
         set_arrays(row, &port->lost_arrays,
                    pvrec_port_binding_set_lost_arrays);
@@ -541,7 +536,7 @@ set_binding(const struct rows *rows, const struct pvrec_port_binding *row,
     pvrec_port_binding_set_hw_version(row, port->options.hw_version);
     pvrec_port_binding_set_ids(row, port_ids_name(&port->options));
     pvrec_port_binding_set_options(row, &options);
-    set_health(rows, row, port);
+    set_health(row, port);
     set_separation(rows, row, port);
     if (ovsdb_idl_server_has_column(rows->idl, &pvrec_port_binding_col_qemu)) {
         pvrec_port_binding_set_qemu(row, port->stuck.shown);

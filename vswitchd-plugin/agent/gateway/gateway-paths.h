@@ -8,8 +8,8 @@
  * ======================================
  *
  * A path is all links of a gateway to one subsystem at one address.  Hosts
- * tell each other of paths by rows (gateway-rows.h).  Agents of 0.8.0, and the
- * file of a handover, have a word for each, with fewer facts:
+ * tell each other of paths by rows (gateway-rows.h).  A gateway's binding, and
+ * the file of a handover, have a word for each, with fewer facts:
  *
  *     192.0.2.50/89abcdef01234567/live
  *

@@ -105,9 +105,6 @@ gateway_rows_sync(struct ovsdb_idl *idl, struct ovsdb_idl_txn *txn,
     const struct shash_node *node = NULL;
     const struct gateway *g = NULL;
 
-    if (!ovsdb_idl_server_has_table(idl, &pvrec_table_gateway_path)) {
-        return;
-    }
     HMAP_FOR_EACH (g, node, gateways_get_all()) {
         if (g->n_paths) {
             const struct rows rows = {
@@ -169,8 +166,8 @@ compare_paths(const void *a_, const void *b_)
     return memcmp(&a->array, &b->array, sizeof a->array);
 }
 
-/* As gateway_paths_find(), for a gateway of another host.  An agent of 0.8.0
- * writes no rows, and nobody does before the database is converted. */
+/* As gateway_paths_find(), for a gateway of another host.  The stored view
+ * of a cluster (last-view.h) has no rows, but it has the words. */
 size_t
 gateway_rows_find(const struct remote_port *gateway,
                   struct gateway_path **pathsp)
@@ -181,7 +178,7 @@ gateway_rows_find(const struct remote_port *gateway,
     const struct rows *rows = shash_find_data(&known, key);
 
     free(key);
-    if (!rows || !rows->n || !words[0]) {
+    if (!rows || !rows->n) {
         return gateway_paths_parse(words, pathsp);
     }
     *pathsp = xmemdup(rows->paths, rows->n * sizeof *rows->paths);

@@ -93,7 +93,7 @@ ports_in_use_wait(void)
 
 /* The sessions of the last agent may have yet to attach to a resuming one. */
 static void
-write_row(const struct ovsdb_idl *idl, const struct pvrec_host_private *row)
+write_row(const struct pvrec_host_private *row)
 {
     struct sset all;
 
@@ -106,9 +106,7 @@ write_row(const struct ovsdb_idl *idl, const struct pvrec_host_private *row)
     pvrec_host_private_set_ports_in_use(row, names, sset_count(&all));
     free((void *) names);
     sset_destroy(&all);
-    if (ovsdb_idl_server_has_column(idl, &pvrec_host_private_col_resuming)) {
-        pvrec_host_private_set_resuming(row, was_resuming);
-    }
+    pvrec_host_private_set_resuming(row, was_resuming);
 }
 
 /* Updates the row of 'host' in the transaction under way.  Each transaction
@@ -121,7 +119,7 @@ ports_in_use_sync(struct ovsdb_idl *idl, const char *host)
     update();
     PVREC_HOST_PRIVATE_FOR_EACH (row, idl) {
         if (!strcmp(row->host, host)) {
-            write_row(idl, row);
+            write_row(row);
         }
     }
 }
