@@ -9,6 +9,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/peer-list.h"
+#include "common/port-arrival.h"
+#include "common/port-terms.h"
 #include "ctl/db/hostnames.h"
 #include "ctl/db/liveness.h"
 #include "ctl/db/pvctl.h"
@@ -28,12 +31,12 @@ struct review {
 };
 
 static bool
-is_asked_for(const struct doctor *doctor, const struct pvrec_switch *sw,
+is_asked_for(const struct doctor *doctor, const char *switch_,
              const char *kind, const char *name)
 {
     return !doctor->port
            || (!strcmp(kind, "port") && !strcmp(name, doctor->port)
-               && (!doctor->bridge || !strcmp(doctor->bridge, sw->name)));
+               && (!doctor->bridge || !strcmp(doctor->bridge, switch_)));
 }
 
 static void
@@ -44,7 +47,7 @@ check_outcome(struct ctl_context *ctx, const struct pvrec_switch *sw,
     bool failed = !strcmp(o->state, "failed");
 
     /* check_hosts() has the ports whose host was not added. */
-    if (!is_asked_for(r->doctor, sw, o->kind, o->name)
+    if (!is_asked_for(r->doctor, sw->name, o->kind, o->name)
         || (!strcmp(o->kind, "port") && !pvctl_is_member(sw, o->host))) {
         return;
     }
@@ -87,7 +90,7 @@ check_hosts(struct review *r, const struct pvrec_switch *sw)
 
     PVCTL_FOR_EACH_PORT_OF (port, sw->name) {
         if (is_stray(sw, port)
-            && is_asked_for(r->doctor, sw, "port", port->name)) {
+            && is_asked_for(r->doctor, sw->name, "port", port->name)) {
             doctor_report(r->doctor, DOCTOR_FAIL, "definition",
                           "correct its host with \"pvrdma-ctl port-set\", or "
                           "add that one with \"switch-add-host\"",
@@ -134,7 +137,7 @@ check_peers(struct review *r, const struct pvrec_switch *sw)
         }
     }
     PVCTL_FOR_EACH_PORT_OF (port, sw->name) {
-        if (is_asked_for(r->doctor, sw, "port", port->name)) {
+        if (is_asked_for(r->doctor, sw->name, "port", port->name)) {
             check_bare_names(r, &port->header_, "port", sw->name, port->name);
         }
     }
@@ -162,6 +165,110 @@ review(struct review *r)
                       "pvrdma-ctl switch-add-host SWITCH HOST",
                       "host %s was not added to any switch, so it creates no "
                       "defined port", host);
+    }
+}
+
+static char *
+make_key(const char *switch_, int64_t vlan, const char *gid)
+{
+    return xasprintf("%s\t%"PRId64"\t%s", switch_, vlan, gid);
+}
+
+static void
+check_addresses(struct doctor *doctor, const struct ovsdb_idl *idl)
+{
+    struct sset natives = SSET_INITIALIZER(&natives);
+    const struct pvrec_native_endpoint *native = NULL;
+    const struct pvrec_port_gid *g = NULL;
+
+    PVREC_NATIVE_ENDPOINT_FOR_EACH (native, idl) {
+        sset_add_and_free(&natives, make_key(native->switch_, native->vlan,
+                                             native->gid));
+    }
+    PVREC_PORT_GID_FOR_EACH (g, idl) {
+        char *key = make_key(g->switch_, g->vlan, g->gid);
+
+        if (is_asked_for(doctor, g->switch_, "port", g->port)
+            && sset_find_and_delete(&natives, key)) {
+            doctor_report(doctor, DOCTOR_WARN, "definition", "give the port "
+                          "another address, or use \"pvrdma-ctl native-del\"",
+                          "port %s has the address %s of a native endpoint, "
+                          "which gets the traffic for that address", g->port,
+                          g->gid);
+        }
+        free(key);
+    }
+    sset_destroy(&natives);
+}
+
+static void
+check_terms(struct doctor *doctor, const struct ovsdb_idl *idl,
+            const struct pvrec_port *port)
+{
+    const struct pvrec_port_binding *holder = pvctl_port_holder(port);
+    const struct pvrec_port_binding *b = NULL;
+    char *loss = NULL, *obstacle = NULL;
+
+    if (!holder || !pvctl_port_follows_vm(port)) {
+        return;
+    }
+
+    struct pvrec_port_binding *target = pvctl_bindings_of(port->switch_,
+                                                          port->name);
+    PVREC_PORT_BINDING_FOR_EACH_EQUAL (b, target, pvctl_indexes.binding) {
+        if (!loss && b != holder && !pvctl_binding_is_unfit(port, b)
+            && !smap_get(&b->options, PORT_TERMS_FAULTY)
+            && pvctl_host_alive(b->host)) {
+            loss = port_terms_find_loss(holder, b);
+            obstacle = obstacle ? obstacle
+                       : port_arrival_find_obstacle(idl, holder, b, false);
+        }
+    }
+    pvrec_port_binding_index_destroy_row(target);
+    if (loss) {
+        doctor_report(doctor, DOCTOR_WARN, "definition", "make the setting on "
+                      "each host, or with \"pvrdma-ctl port-set\"",
+                      "a VM can neither migrate nor be saved: %s", loss);
+    } else if (obstacle) {
+        doctor_report(doctor, DOCTOR_WARN, "definition", "mend that host, or "
+                      "take it off the port's list", "a VM cannot migrate: %s",
+                      obstacle);
+    }
+    free(loss);
+    free(obstacle);
+}
+
+/* Earlier releases left the names of deleted ports and groups on lists. */
+static void
+check_absent_peers(struct doctor *doctor, const struct pvrec_port *port)
+{
+    for (size_t i = 0; i < port->n_allowed_peers; i++) {
+        const char *peer = port->allowed_peers[i];
+        const char *group = peer_list_get_group(peer);
+
+        if (group ? !pvctl_group_find(port->switch_, group)
+            : peer_list_is_port(peer)
+              && !pvctl_port_find(port->switch_, peer)) {
+            doctor_report(doctor, DOCTOR_WARN, "definition",
+                          "take it off the list, or define it",
+                          "the peer %s of port %s matches nothing, so whoever "
+                          "gets that name is admitted", peer, port->name);
+        }
+    }
+}
+
+/* The checks that "status" leaves out. */
+static void
+check_ports(struct doctor *doctor, const struct ovsdb_idl *idl)
+{
+    const struct pvrec_port *port = NULL;
+
+    check_addresses(doctor, idl);
+    PVREC_PORT_FOR_EACH_BYINDEX (port, pvctl_indexes.port) {
+        if (is_asked_for(doctor, port->switch_, "port", port->name)) {
+            check_terms(doctor, idl, port);
+            check_absent_peers(doctor, port);
+        }
     }
 }
 
@@ -196,6 +303,7 @@ doctor_check_definitions(struct doctor *doctor, const char *server)
         if (doctor->summarize) {
             doctor->summarize(doctor, idl);
         } else {
+            check_ports(doctor, idl);
             doctor_check_upgrade(doctor, idl);
         }
     } else {

@@ -9,6 +9,7 @@
 #include "ctl/doctor/doctor.h"
 
 #include <errno.h>
+#include <grp.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/resource.h>
@@ -28,6 +29,28 @@
 
 #define KIB 1024ULL
 #define MIB (1024 * KIB)
+
+/* Checks the socket that the unit makes for the device of 'port'. */
+static void
+check_device_socket(struct doctor *doctor, const char *port)
+{
+    char *path = xasprintf("/run/pvrdma-vm/%s.sock", port);
+    const struct group *kvm = getgrnam("kvm");
+    struct stat st;
+
+    if (kvm && !lstat(path, &st) && st.st_gid == kvm->gr_gid
+        && st.st_mode & S_IWGRP) {
+        char *remedy = xasprintf("restart the device when its VM is down; a "
+                                 "QEMU that is neither root's nor libvirt's "
+                                 "then needs \"pvrdma-vm-unit --user USER "
+                                 "start %s\"", SHELL_WORD(port));
+
+        doctor_report(doctor, DOCTOR_WARN, "vm", remedy,
+                      "each member of the group kvm can open %s", path);
+        free(remedy);
+    }
+    free(path);
+}
 
 static void
 check_socket(struct doctor *doctor, const char *port)
@@ -155,7 +178,7 @@ check_vm(struct doctor *doctor, const char *name, const struct json *port)
         if (vm) {
             doctor->has_vm = true;
             doctor_check_code(doctor, name, probe_get_integer(session, "pid"));
-            doctor_check_device_socket(doctor, name);
+            check_device_socket(doctor, name);
         }
         if (problem[0]) {
             doctor_report(doctor, DOCTOR_WARN, "vm", NULL, "%s: %s", name,

@@ -56,8 +56,8 @@ struct doctor {
     const char *qemu;           /* The program that runs VMs, or NULL. */
     int timeout_ms;             /* Of one round of probes. */
 
-    /* Of "status", or NULL.  It gets the rows, in place of the upgrade's
-     * checks. */
+    /* Of "status", or NULL.  It gets the rows, in place of the checks of
+     * single ports and of the upgrade. */
     void (*summarize)(struct doctor *, const struct ovsdb_idl *);
 
     /* From the Open_vSwitch database; NULL where it did not answer. */
@@ -121,7 +121,6 @@ void doctor_check_cluster(struct doctor *);
 void doctor_check_peer(struct doctor *, const char *name);
 void doctor_check_definitions(struct doctor *, const char *server);
 void doctor_check_upgrade(struct doctor *, const struct ovsdb_idl *);
-void doctor_check_device_socket(struct doctor *, const char *port);
 void doctor_read_heartbeats(struct doctor *, const struct ovsdb_idl *);
 void doctor_read_clock(struct doctor *, const char *host,
                        const struct probe *);

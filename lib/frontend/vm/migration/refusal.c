@@ -89,7 +89,7 @@ static const char *const explanations[N_VM_REFUSALS] = {
         "host",
     [REFUSAL_OTHER_TERMS] =
         "it would lose a setting of its port; make that on all of the port's "
-        "hosts, or with \"pvrdma-ctl port-set\" (howto/upgrading)",
+        "hosts, or with \"pvrdma-ctl port-set\"",
     [REFUSAL_NO_RETURN] = "it could not leave its destination again",
     [REFUSAL_PENDING] = "the agent has yet to answer; wait",
     [REFUSAL_MIGRATING] = "the VM is being migrated; reload after that",
