@@ -7,12 +7,10 @@ import json
 
 import network_rules as net
 from commands import TIMEOUT, attempt, on, vsctl, wait_for
-from gateway import ADDRESS, DISK
+from gateway import ADDRESS, DISK, start_vm
 from machines import fabric
-from moves import install, versions
+from moves import versions
 from nvme_array import Array, check_versions
-from played_qemu import Mover
-from played_vm import Vm
 from versions import agent, restart
 
 ARRAYS = ','.join(sorted(fabric.ARRAYS))
@@ -78,15 +76,7 @@ def keeps_what_runs():
         stack.callback(array.kill)
         array.start(DISK)
         a, b = define(old)
-        vm, twin = (
-            stack.enter_context(Vm(install(version, host), 'vm', ADDRESS, role,
-                                   host=host))
-            for host, version, role in (('h1', old, 'multipath'),
-                                        ('h2', new, None)))
-        qemu = Mover(vm.run, vm.socket, twin.socket)
-        for line in (*(f'add to={one}' for one in fabric.ARRAYS),
-                     'io n=8 size=131072'):
-            vm.run(line)
+        vm, qemu = start_vm(stack)
         connection = net.Connection(a, b)
 
         def all_goes_on(losses=0):

@@ -35,6 +35,21 @@ def replace_gateway(vm):
     wait_for('the paths', lambda: 'live=2' in vm.run('status'))
 
 
+def start_vm(stack):
+    """Returns a VM under the release's device on h1, which has written by two
+    paths, and a Mover between that device and today's on h2."""
+    vm, twin = (
+        stack.enter_context(Vm(install(version, host), 'vm', ADDRESS, role,
+                               host=host))
+        for host, version, role in zip(('h1', 'h2'), versions(),
+                                       ('multipath', None)))
+    qemu = Mover(vm.run, vm.socket, twin.socket)
+    for one in fabric.ARRAYS:
+        vm.run(f'add to={one}')
+    vm.run('io n=8 size=131072')
+    return vm, qemu
+
+
 def outlives_upgrade():
     old, new = versions()
     with fabric.start() as there, contextlib.ExitStack() as stack:
@@ -46,15 +61,8 @@ def outlives_upgrade():
             f'-- port-add dvs0 vm host=h1,h2 ip={ADDRESS}'
             + ''.join(f' -- native-add dvs0 {one} protocol=nvme'
                       for one in fabric.ARRAYS))
-        vm, twin = (
-            stack.enter_context(Vm(install(version, host), 'vm', ADDRESS, role,
-                                   host=host))
-            for host, version, role in (('h1', old, 'multipath'),
-                                        ('h2', new, None)))
-        qemu = Mover(vm.run, vm.socket, twin.socket)
-        for line in (*(f'add to={one}' for one in fabric.ARRAYS),
-                     'io n=8 size=131072', 'start size=16384 depth=8'):
-            vm.run(line)
+        vm, qemu = start_vm(stack)
+        vm.run('start size=16384 depth=8')
         for host in 'h2', 'h1':
             restart(host, 'ovs-pvrdmad', new)
             ctl('sync')
