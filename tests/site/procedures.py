@@ -99,6 +99,10 @@ def founding(site):
 @planned
 def upgrade(site):
     """the last release is upgraded host by host"""
+    said = site.type('upgrading', 'dpkg-deb', 'h1', edits=[
+        ('dpkg-deb.*', ''), ('new/usr/bin', NEW.path('utilities')),
+        ('doctor', 'doctor || :')])     # The adapters are made up.
+    assert 'finish the upgrade' in said and not failures(said), said
     for host in *SERVERS, 'h4':
         install(host, NEW)
         versions.restart(host, AGENT, NEW)
