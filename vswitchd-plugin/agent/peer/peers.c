@@ -920,7 +920,7 @@ peers_report(struct json *array)
         if (peer->why) {
             json_object_put_string(json, "reason", peer->why);
         }
-        if (peer->why && peer->target && strcmp(peer->why, OUTDATED) != 0) {
+        if (peer->why && peer->target && !is_outdated(peer->name)) {
             json_object_put_format(json, "remedy", "check that its "
                                    "ovs-pvrdmad runs, that no firewall blocks "
                                    "%s, and that %s; its pvrdma/show and log "
