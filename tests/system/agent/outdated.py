@@ -125,7 +125,7 @@ def test_packages():
     assert '%' not in (TESTS.parent / 'debian/ovs-pvrdma.preinst').read_text()
     for release, is_refused in REFUSED.items():
         samples = TESTS / 'system/vm/released-vm' / release
-        if samples.exists():
+        if release != '0.10.0':
             (name, data), = (
                 item for item in archives.read(samples / 'saved-3.tar.xz')
                 .items() if re.fullmatch(r'pvrdma-nvme.*json', item[0]))
@@ -144,6 +144,13 @@ def test_packages():
                 mmap.mmap(file.fileno(), 0, prot=mmap.PROT_READ):
             said = install()
         assert (f'/proc/{os.getpid()} ' in said) == is_refused, release
+
+    # The maps name a deleted file by a path that its owner can make.
+    with open(library, 'rb') as file, \
+            mmap.mmap(file.fileno(), 0, prot=mmap.PROT_READ):
+        library.unlink()
+        os.mkfifo(f'{library} (deleted)')
+        assert f'/proc/{os.getpid()} ' not in install()
 
 
 if sys.argv[1] == '--agent':
