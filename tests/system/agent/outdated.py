@@ -142,10 +142,13 @@ def test_packages():
         library.write_bytes(f'fw_ver\0{release}\0'.encode())
         with open(library, 'rb') as file, \
                 mmap.mmap(file.fileno(), 0, prot=mmap.PROT_READ):
+            if os.path.exists(next(Path('/proc/self/map_files').iterdir())):
+                library.unlink()        # As an upgrade does.
             said = install()
         assert (f'/proc/{os.getpid()} ' in said) == is_refused, release
 
     # The maps name a deleted file by a path that its owner can make.
+    library.write_bytes(b'no version')
     with open(library, 'rb') as file, \
             mmap.mmap(file.fileno(), 0, prot=mmap.PROT_READ):
         library.unlink()
