@@ -18,6 +18,21 @@ groups:
       description: >-
         Connections go on, and new ones wait.  Run "systemctl status
         ovs-pvrdmad".
+  # A host that Prometheus no longer scrapes has no "up", and raises nothing.
+  - alert: PvrdmaMetricsMissing
+    expr: >-
+      group by (instance) (
+      time() - node_textfile_mtime_seconds{file=~"(.*/)?pvrdma.prom"} > 120
+      or (node_textfile_mtime_seconds{file=~"(.*/)?pvrdma.prom"}
+      or up and on (instance) last_over_time(pvrdma_up[1d]))
+      unless on (instance) pvrdma_up)
+      unless on (instance) last_over_time(pvrdma_host_drained[1d]) == 1
+    for: 2m
+    labels: {severity: critical}
+    annotations:
+      summary: This host's metrics are old or absent, so no other alert is true.
+      description: >-
+        Check its disk, node_exporter, and "systemctl status pvrdma-metrics".
   - alert: PvrdmaProcessMissing
     expr: pvrdma_process_missing == 1
     labels: {severity: warning}

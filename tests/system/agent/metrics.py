@@ -72,6 +72,13 @@ def test_format():
         assert file.stat().st_ino != inode
         inode = file.stat().st_ino
 
+    # The disk has room for a part of the text.
+    done = subprocess.run(["sh", "-c", 'trap "" XFSZ; ulimit -f 1; "$0" "$1"',
+                           script, file], stderr=subprocess.PIPE, text=True)
+    assert done.returncode == 1 and "its disk has room" in done.stderr, done
+    assert list(file.parent.iterdir()) == [file]
+    assert file.read_text(encoding="utf-8") == written
+
 
 def test_traffic():
     last = {}

@@ -17,10 +17,13 @@ from prometheus import RULES, check_panels, make_test, promtool
 from verbs_peer import connect, talk
 
 FILES = Path(__file__).resolve().parents[3] / 'utilities/monitoring'
+EXPORTER = 'up{instance="h1"}'
+MTIME = 'node_textfile_mtime_seconds{instance="h1",file="/var/a/pvrdma.prom"}'
 
 # The metric that makes each alert fire, and its values in promtool's notation.
 FAULTS = {
     'AgentDown': ('up', '0x20'),
+    'MetricsMissing': ('up', '1x10 stale'),
     'ProcessMissing': ('process_missing', '1x20'),
     'DatabaseUnreachable': ('database_connected', '0x20'),
     'DatabaseRefusesWrites': ('database_refuses_writes', '1x20'),
@@ -58,8 +61,9 @@ def scrape():
 
 def test_rules():
     """A healthy host raises no alert, and each fault raises its own."""
-    def firing(faults, *alerts):
+    def firing(faults, *alerts, others=None):
         series = {name: f'{value}x20' for name, value in healthy.items()}
+        series |= {EXPORTER: '1x20', MTIME: '0+60x20'} | (others or {})
         for metric, values in faults:
             name = f'pvrdma_{metric}{{'
             series |= dict.fromkeys([one for one in series if name in one]
@@ -82,6 +86,14 @@ def test_rules():
                  FAULTS[one] for one in ('AgentDown', 'PeerUnreachable',
                                          'PortDown', 'UplinkDown',
                                          'FabricDropsRdma'))]),
+             firing([], 'MetricsMissing', others={MTIME: '0x20'}),
+             firing([FAULTS['MetricsMissing']], 'MetricsMissing',
+                    others={EXPORTER: '1x10 0x9', MTIME: '0+60x10 stale'}),
+             firing([FAULTS['MetricsMissing']],
+                    others={EXPORTER: '1x10 stale', MTIME: '0+60x10 stale'}),
+             firing([FAULTS['MetricsMissing'],
+                     ('host_drained', '1x10 stale')]),
+             firing([], others={'up{instance="a-printer"}': '1x20'}),
              *(firing([fault], alert, *['ArrayLost'] * (alert == 'PathLost'))
                for alert, fault in FAULTS.items()))
 
