@@ -388,13 +388,20 @@ refuse_restart(struct ud_pair *p)
     REQUIRE(!ud_send(p->qa, 1, p->a->buf, 8, &to));
     REQUIRE(conf_expect(p->a, 1, WC_SUCCESS));
     fake_break(FAKE_BREAK_NONE);
+
+    /* Another thread restarts the QP.  Until then datagrams still pass. */
+    while (fake_limits.n_refused_rts) {
+        REQUIRE(clock_now_ns() < deadline);
+        conf_pump();
+        usleep(50);
+    }
     peer_recv(0);
     do {
         REQUIRE(clock_now_ns() < deadline);
         REQUIRE(!ud_send(p->qa, 2, p->a->buf, 8, &to));
         REQUIRE(conf_expect(p->a, 2, WC_SUCCESS));
     } while (fake_poll_cq(peer.cq, 1, &wc) != 1);
-    CU_ASSERT_EQUAL(fake_limits.n_refused_rts, 0);
+    CU_ASSERT_EQUAL(wc.status, IBV_WC_SUCCESS);
 }
 
 static void

@@ -133,8 +133,8 @@ struct fake_limits {
     uint32_t vendor_id;
     unsigned int n_without_atomics;     /* The next contexts to be opened are
                                          * of a device that has none. */
-    unsigned int n_refused_rts; /* The next transitions to RTS fail with
-                                 * EINVAL, as all do on iWARP. */
+    _Atomic unsigned int n_refused_rts; /* The next transitions to RTS fail
+                                         * with EINVAL, as all do on iWARP. */
     bool copies_small;          /* Stores up to 64 bytes at an SGE's address,
                                  * whatever its key, as mlx5 does. */
     bool no_windows;            /* It has no type 2 windows. */
