@@ -101,21 +101,21 @@ def test_agents():
         assert f'host h2 is refused: {cause}' in LOG.read_text()
 
 
-def play_device(release, name):
+def play_device(release, name, *prefix):
     """A process with that name, whose program has the release's version."""
     path = Path(release, name)
     path.parent.mkdir(exist_ok=True)
     shutil.copy('/bin/sh', path)
     with open(path, 'ab') as file:
         file.write(f'pvrdma-vm (ovs-pvrdma) {release}'.encode())
-    return running(path, '-c', 'read x', stdin=subprocess.PIPE)
+    return running(*prefix, path, '-c', 'read x', stdin=subprocess.PIPE)
 
 
-def install():
-    """Returns the refusal by the script of both packages, or ''."""
+def install(may_refuse=True):
+    """Returns what the script of both packages says."""
     done = attempt('sh', TESTS.parent / 'debian/ovs-pvrdma.preinst', 'upgrade',
                    env=os.environ | {'OVS_RUNDIR': os.getcwd()})
-    assert bool(done.returncode) == bool(done.stderr), done
+    assert bool(done.returncode) == (may_refuse and bool(done.stderr)), done
     return done.stderr
 
 
@@ -144,8 +144,15 @@ def test_packages():
                 mmap.mmap(file.fileno(), 0, prot=mmap.PROT_READ):
             if os.path.exists(next(Path('/proc/self/map_files').iterdir())):
                 library.unlink()        # As an upgrade does.
-            said = install()
+            said = install(may_refuse=False)
         assert (f'/proc/{os.getpid()} ' in said) == is_refused, release
+
+    # A tenant's container holds no upgrade up.
+    with play_device('0.8.0', 'pvrdma-worker', 'unshare', '--pid',
+                     '--kill-child') as tenant:
+        wait_for('its start', lambda: attempt(
+            'pgrep', '-P', str(tenant.pid), 'pvrdma-worker').stdout)
+        assert not install()
 
     # The maps name a deleted file by a path that its owner can make.
     library.write_bytes(b'no version')
