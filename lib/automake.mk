@@ -60,6 +60,7 @@ libpvrdma_base_la_SOURCES = \
 	lib/wire/checksum.h \
 	lib/wire/counters.h \
 	lib/wire/direct.h \
+	lib/wire/disks.h \
 	lib/wire/failures.h \
 	lib/wire/doorbells.c \
 	lib/wire/doorbells.h \

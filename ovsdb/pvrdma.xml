@@ -261,6 +261,13 @@
       were given by a bare name under the key <code>bare-peers</code>.
     </column>
 
+    <column name="arrays">
+      The arrays that the port's VM is to have, by their names in <ref
+      table="Native_Endpoint" column="array"/>.  They grant no access.  If the
+      set is empty, the port has those of its group.  <code>none</code>, alone,
+      declares no array whatever the group has.
+    </column>
+
     <column name="port_group">
       Name of the <ref table="Port_Group"/> of the same switch that the port
       takes its settings from.
@@ -301,6 +308,7 @@
     <column name="name">The group's name.</column>
     <column name="vlan">The VLAN of its ports.</column>
     <column name="allowed_peers">As in <ref table="Port"/>.</column>
+    <column name="arrays">As in <ref table="Port"/>.</column>
     <column name="options">As in <ref table="Port"/>.</column>
     <column name="generation">
       Verified and incremented by each transaction that changes the group or
@@ -366,6 +374,10 @@
     </column>
     <column name="lost_arrays">
       Those to which it has lost its path; see <code>ovs-pvrdma-nvme</code>(8).
+    </column>
+    <column name="lost_causes">
+      For each of those, the name of the cause, as that page lists them.  An
+      agent of release 0.9.0 gives none.
     </column>
     <column name="slow_arrays">
       Of a gateway's port: the arrays that have had an I/O for over 5 s.
@@ -727,6 +739,10 @@
     <column name="vlan">The VLAN that it is in.</column>
     <column name="gid">The GID that it is reached by.</column>
     <column name="description">For people.</column>
+    <column name="array">
+      The name of the NVMe array that has this address, for <ref table="Port"
+      column="arrays"/>.
+    </column>
     <column name="protocol">
       With <code>nvme</code>, VMs reach it through a gateway on each host that
       has an HCA as uplink; see <code>ovs-pvrdma-nvme</code>(8).

@@ -180,6 +180,8 @@ utilities_pvrdma_ctl_SOURCES = \
 	utilities/ctl/db/pvctl-holder.c \
 	utilities/ctl/db/pvctl.c \
 	utilities/ctl/db/pvctl.h \
+	utilities/ctl/definitions/arrays.c \
+	utilities/ctl/definitions/arrays.h \
 	utilities/ctl/definitions/bare-names.c \
 	utilities/ctl/definitions/bare-names.h \
 	utilities/ctl/definitions/clean-values.c \

@@ -35,7 +35,7 @@ _pvrdma_ctl_argument() {
             protect-traffic={true,false} ;;
     FILE) compgen -f -- "${COMP_WORDS[COMP_CWORD]}" ;;
     KEY)
-        _pvrdma_ctl_say host portgroup vlan path peers ip mac ids \
+        _pvrdma_ctl_say host portgroup vlan path peers arrays ip mac ids \
             companion{,-ip} \
             hw-version protocol trust direct-group hca socket-owner dhcp \
             calls-per-second native-listen doorbells fail-fast host-nqn \

@@ -29,6 +29,7 @@
 #include "ctl/db/hostnames.h"
 #include "ctl/db/liveness.h"
 #include "ctl/db/pvctl.h"
+#include "ctl/definitions/arrays.h"
 #include "ctl/definitions/clean.h"
 #include "ctl/definitions/departed.h"
 #include "ctl/definitions/inherit.h"
@@ -233,6 +234,7 @@ run_commands(struct ctl_command *commands, size_t n, struct ovsdb_idl *idl,
 
     guard_begin(idl);
     departed_clear();
+    arrays_begin(idl);
     ctl_context_init(&ctx, NULL, idl, txn, symtab, NULL);
     for (struct ctl_command *c = commands; c < &commands[n] && done; c++) {
         /* None counts as the last one, whose "add" and "set" would be left to
@@ -257,6 +259,9 @@ run_commands(struct ctl_command *commands, size_t n, struct ovsdb_idl *idl,
         if (!ctx.error) {
             departed_run(idl);
             inherit_run(&ctx);
+        }
+        if (!ctx.error && guard_is_active()) {
+            arrays_check(&ctx);
         }
         if (!ctx.error) {
             apply_end(idl, commands, n);

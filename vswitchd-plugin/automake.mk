@@ -41,6 +41,7 @@ libpvrdma_settings_la_SOURCES = \
 	vswitchd-plugin/common/definition.h \
 	vswitchd-plugin/common/appctl.c \
 	vswitchd-plugin/common/appctl.h \
+	vswitchd-plugin/common/array-names.h \
 	vswitchd-plugin/common/escape.c \
 	vswitchd-plugin/common/escape.h \
 	vswitchd-plugin/common/expiry.c \

@@ -40,10 +40,12 @@ NEWER = f'''port-add dvs0 newer host=h1
     -- set Port tagged allowed_gids='"fe80::1"' -- switch-set dvs0 path=tcp
     -- native-del dvs0 {OLD_ARRAY}
     -- native-add dvs0 {NEW_ARRAY} "description=Ann's array"
-    -- --may-exist native-add dvs0 {ARRAY} wire-vlan=7'''
+    -- --may-exist native-add dvs0 {ARRAY} wire-vlan=7 name=disks
+    -- port-set dvs0 db arrays=disks'''
 KEPT = {'the peers of port disk', 'the port group of port left',
         'the VLAN of port tagged', 'the allowed addresses of port tagged',
         'the hosts of port moved', 'the hosts of switch dvs0',
+        'the wanted arrays of port db',
         'the path of switch dvs0', f'the native endpoint {NEW_ARRAY}',
         f'the native endpoint {ARRAY}',
         f'the deletion of the native endpoint {OLD_ARRAY}'}

@@ -71,7 +71,7 @@ Switches:\n\
   switch-del-host SWITCH HOST...\n\
   definition-list [SWITCH]    list definitions and what became of each\n\
   portgroup-add|portgroup-set SWITCH GROUP [KEY=VALUE]...\n\
-                              vlan, path, peers, or any option of a port\n\
+                              vlan, path, peers, arrays, or a port's option\n\
   portgroup-unset SWITCH GROUP KEY...\n\
   portgroup-del SWITCH GROUP, portgroup-list [SWITCH]\n\
   uplink-add SWITCH HOST DEVICE|type=roce [KEY=VALUE]...\n\
@@ -83,7 +83,8 @@ Switches:\n\
   port-unset SWITCH PORT KEY...\n\
   port-del SWITCH PORT        delete a port\n\
   port-list [SWITCH]          list ports, and the hosts that have them\n\
-  native-add SWITCH GID [VLAN] [DESCRIPTION] [protocol=nvme [wire-vlan=N]]\n\
+  native-add SWITCH GID [VLAN] [DESCRIPTION]\n\
+             [protocol=nvme [name=ARRAY] [wire-vlan=N]]\n\
                               declare an RDMA device that is no port\n\
   native-del SWITCH GID [VLAN]\n\
                               delete it\n\

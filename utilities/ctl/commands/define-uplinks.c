@@ -194,8 +194,8 @@ cmd_uplink_set(struct ctl_context *ctx)
         return;
     }
     if (settings_init(&s, ctx, row->switch_, 4) && !settings_are_options(&s)) {
-        ctl_error(ctx, "uplink-set: host, portgroup, vlan and peers are "
-                  "settings of ports; give them to \"port-set\"");
+        ctl_error(ctx, "uplink-set: host, portgroup, vlan, peers and arrays "
+                  "are settings of ports; give them to \"port-set\"");
     }
     smap_clone(&options, &row->options);
     SMAP_FOR_EACH (node, &s.options) {

@@ -224,6 +224,12 @@ define_set_group(struct ctl_context *ctx, const struct pvrec_port_group *group,
                                            sset_count(&s->peers));
         free((void *) peers);
     }
+    if (!sset_is_empty(&s->arrays)) {
+        const char **arrays = sset_array(&s->arrays);
+
+        pvrec_port_group_set_arrays(group, arrays, sset_count(&s->arrays));
+        free((void *) arrays);
+    }
     merge_options(&options, &group->options, &s->options);
     pvrec_port_group_set_options(group, &options);
     smap_destroy(&options);
@@ -330,6 +336,8 @@ cmd_portgroup_unset(struct ctl_context *ctx)
 
         if (!strcmp(key, "vlan")) {
             pvrec_port_group_set_vlan(group, 0);
+        } else if (!strcmp(key, "arrays") && group->n_arrays) {
+            pvrec_port_group_set_arrays(group, NULL, 0);
         } else if (!strcmp(key, "peers")) {
             ctl_error(ctx, "port group %s: without peers its ports reach "
                       "everybody; set peers=everybody or peers=nobody",
@@ -373,7 +381,7 @@ cmd_portgroup_del(struct ctl_context *ctx)
 
 /* --- Ports --- */
 
-/* Applies the options and peers of 's' to 'port'. */
+/* Applies the options, peers and arrays of 's' to 'port'. */
 static void
 set_port_options(struct ctl_context *ctx, const struct pvrec_port *port,
                  const struct settings *s)
@@ -387,6 +395,12 @@ set_port_options(struct ctl_context *ctx, const struct pvrec_port *port,
         pvrec_port_set_allowed_peers(port, peers, sset_count(&s->peers));
         free((void *) peers);
         inherit_forget(port, "peers");
+    }
+    if (!sset_is_empty(&s->arrays)) {
+        const char **arrays = sset_array(&s->arrays);
+
+        pvrec_port_set_arrays(port, arrays, sset_count(&s->arrays));
+        free((void *) arrays);
     }
     if (!smap_equal(&options, &port->options)) {
         pvrec_port_verify_options(port);
@@ -529,6 +543,8 @@ unset_port(struct ctl_context *ctx, const struct pvrec_port *port,
         pvrec_port_set_vlan(port, NULL, 0);
     } else if (!strcmp(key, "host")) {
         port_hosts_clear(port);
+    } else if (!strcmp(key, "arrays") && port->n_arrays) {
+        pvrec_port_set_arrays(port, NULL, 0);
     } else if (!strcmp(key, "portgroup")) {
         if (port->n_allowed_peers && !inherit_owns_peers(port)) {
             ctl_error(ctx, "port %s would lose its group's peers and reach "

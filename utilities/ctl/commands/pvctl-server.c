@@ -29,7 +29,7 @@
 static const struct permission {
     const char *table;
     const char *authorization;
-    const char *update[20];     /* Ends with NULL. */
+    const char *update[21];     /* Ends with NULL. */
 } permissions[] = {
     { "Switch", "created_by", { NULL } },
     { "Port", "created_by", { NULL } },
@@ -37,7 +37,7 @@ static const struct permission {
       { "vlan", "mac", "up", "reason", "generation", "claim", "hw_version",
         "ids", "options", "live_arrays", "lost_arrays", "slow_arrays",
         "starved", "crashed_at", "ruled", "kept_peers", "companion_ip",
-        "companion_mac", "qemu" } },
+        "companion_mac", "qemu", "lost_causes" } },
     { "Port_Gid", "host", { "type", "claim" } },
     { "Host", "name",
       { "hostname", "encap_ip", "encap_port", "instance", "version",

@@ -189,9 +189,11 @@ cmd_show(struct ctl_context *ctx)
         }
         PVCTL_FOR_EACH_NATIVE_OF (native, sw->name) {
             escape_format(&ctx->output,
-                          "    native %s, vlan %"PRId64"%s%s%s\n",
+                          "    native %s, vlan %"PRId64"%s%s%s%s%s\n",
                           native->gid, native->vlan,
                           native->protocol ? ", protocol nvme" : "",
+                          native->array ? ", name " : "",
+                          native->array ? native->array : "",
                           native->description[0] ? ": " : "",
                           native->description);
         }

@@ -18,6 +18,7 @@
 #include "common/value.h"
 #include "ctl/base/warnings.h"
 #include "ctl/commands/define.h"
+#include "ctl/definitions/arrays.h"
 #include "ctl/definitions/clean.h"
 #include "ctl/definitions/departed.h"
 #include "ctl/definitions/outcome.h"
@@ -500,47 +501,71 @@ set_wire_vlan(struct ctl_context *ctx,
     smap_destroy(&ids);
 }
 
+/* Returns the value of 'word' if its key is "name". */
+static const char *
+get_name(const char *word)
+{
+    static const char prefix[] = "name=";
+
+    return strncasecmp(word, prefix, strlen(prefix)) ? NULL
+                                                     : word + strlen(prefix);
+}
+
+/* The words of "native-add" behind the GID.  NULL: not given. */
+struct native_words {
+    int64_t vlan;               /* 0 if not given. */
+    const char *description, *protocol, *wire_vlan, *name;
+};
+
+/* Stores 'value', which 'word' has, in '*settingp'. */
+static void
+take_once(struct ctl_context *ctx, const char *word, const char *value,
+          const char **settingp)
+{
+    if (*settingp) {
+        ctl_error(ctx, "%s: that setting is given twice", word);
+    }
+    *settingp = value;
+}
+
 /* Takes "[VLAN] [DESCRIPTION]", the words behind the GID.  "vlan=VLAN",
- * "description=TEXT", "protocol=WORD" and "wire-vlan=VLAN" may stand in any
- * order.  Returns false, with ctx->error set, if the words are something else.
- */
+ * "description=TEXT", "protocol=WORD", "wire-vlan=VLAN" and "name=NAME" may
+ * stand in any order.  Returns false, with ctx->error set, if the words are
+ * something else. */
 static bool
-parse_native(struct ctl_context *ctx, int64_t *vlanp,
-             const char **descriptionp, const char **protocolp,
-             const char **wire_vlanp)
+parse_native(struct ctl_context *ctx, struct native_words *w)
 {
     static const char prefix[] = "description=";
     bool has_vlan = false;
 
-    *vlanp = 0;
-    *descriptionp = *protocolp = *wire_vlanp = NULL;
+    *w = (struct native_words) { .vlan = 0 };
     for (int i = 3; i < ctx->argc && !ctx->error; i++) {
+        int n_settings = !!w->protocol + !!w->wire_vlan + !!w->name;
         const char *word = ctx->argv[i];
 
         if (get_protocol(word)) {
-            if (*protocolp) {
+            if (w->protocol) {
                 ctl_error(ctx, "%s: the protocol is given twice", word);
             }
-            *protocolp = get_protocol(word);
+            w->protocol = get_protocol(word);
         } else if (get_wire_vlan(word)) {
-            if (*wire_vlanp) {
-                ctl_error(ctx, "%s: that setting is given twice", word);
-            }
-            *wire_vlanp = get_wire_vlan(word);
-        } else if (means_vlan(word, i > 3 + !!*protocolp + !!*wire_vlanp)) {
+            take_once(ctx, word, get_wire_vlan(word), &w->wire_vlan);
+        } else if (get_name(word)) {
+            take_once(ctx, word, get_name(word), &w->name);
+        } else if (means_vlan(word, i > 3 + n_settings)) {
             if (has_vlan) {
                 ctl_error(ctx, "%s: the VLAN is given twice; a description "
                           "like it needs %s", word, prefix);
             } else {
-                has_vlan = pvctl_parse_vlan(ctx, word, vlanp);
+                has_vlan = pvctl_parse_vlan(ctx, word, &w->vlan);
             }
-        } else if (*descriptionp) {
+        } else if (w->description) {
             ctl_error(ctx, "%s %s: a VLAN, which is a number, may stand "
                       "before the description, and a description of several "
-                      "words needs quotation marks", *descriptionp, word);
+                      "words needs quotation marks", w->description, word);
         } else {
-            *descriptionp = (strncasecmp(word, prefix, strlen(prefix)) ? word
-                             : word + strlen(prefix));
+            w->description = (strncasecmp(word, prefix, strlen(prefix)) ? word
+                              : word + strlen(prefix));
         }
     }
     return !ctx->error;
@@ -569,37 +594,40 @@ for_each_native(struct ctl_context *ctx,
 static void
 add_native(struct ctl_context *ctx, const char *address)
 {
-    const char *switch_ = ctx->argv[1], *description, *protocol, *wire_vlan;
+    const char *switch_ = ctx->argv[1];
     const struct pvrec_native_endpoint *native;
-    int64_t vlan;
+    struct native_words w;
     char *gid;
 
     if (!pvctl_check_switch(ctx, switch_)
-        || !parse_native(ctx, &vlan, &description, &protocol, &wire_vlan)
+        || !parse_native(ctx, &w)
         || !(gid = clean_parse_gid(ctx, address))) {
         return;
     }
-    native = native_find(ctx, switch_, vlan, gid);
+    native = native_find(ctx, switch_, w.vlan, gid);
     if (!native) {
         native = pvrec_native_endpoint_insert(ctx->txn);
         pvrec_native_endpoint_set_switch_(native, switch_);
-        pvrec_native_endpoint_set_vlan(native, vlan);
+        pvrec_native_endpoint_set_vlan(native, w.vlan);
         pvrec_native_endpoint_set_gid(native, gid);
     } else if (!has_option(ctx, "--may-exist")) {
         ctl_error(ctx, "switch %s has a native endpoint %s on VLAN %"PRId64
-                  " already", switch_, gid, vlan);
+                  " already", switch_, gid, w.vlan);
     }
-    if (description) {
-        pvrec_native_endpoint_set_description(native, description);
+    if (w.description) {
+        pvrec_native_endpoint_set_description(native, w.description);
     }
-    if (protocol && !ctx->error) {
-        define_set_protocol(ctx, native, protocol);
-    } else if (description
-               && (!native->protocol || get_protocol_value(description))) {
-        check_description(description);
+    if (w.protocol && !ctx->error) {
+        define_set_protocol(ctx, native, w.protocol);
+    } else if (w.description
+               && (!native->protocol || get_protocol_value(w.description))) {
+        check_description(w.description);
     }
-    if (wire_vlan && !ctx->error) {
-        set_wire_vlan(ctx, native, wire_vlan);
+    if (w.wire_vlan && !ctx->error) {
+        set_wire_vlan(ctx, native, w.wire_vlan);
+    }
+    if (w.name && !ctx->error) {
+        arrays_name_native(ctx, native, w.name);
     }
     free(gid);
 }
@@ -642,7 +670,7 @@ static void
 cmd_native_list(struct ctl_context *ctx)
 {
     const char *headings[] = {
-        "switch", "vlan", "gid", "description", NULL, NULL, NULL
+        "switch", "vlan", "gid", "description", NULL, NULL, NULL, NULL
     };
     const char *switch_ = ctx->argc > 1 ? ctx->argv[1] : NULL;
     const struct pvrec_native_endpoint *native;
@@ -654,7 +682,9 @@ cmd_native_list(struct ctl_context *ctx)
     /* Scripts may take the rest of a line for the description. */
     PVREC_NATIVE_ENDPOINT_FOR_EACH (native, ctx->idl) {
         headings[4] = native->protocol ? "protocol" : headings[4];
-        if (smap_get(&native->external_ids, GATEWAY_WIRE_VLAN)) {
+        headings[6] = native->array ? "name" : headings[6];
+        if (native->array
+            || smap_get(&native->external_ids, GATEWAY_WIRE_VLAN)) {
             headings[5] = GATEWAY_WIRE_VLAN;
         }
     }
@@ -674,6 +704,10 @@ cmd_native_list(struct ctl_context *ctx)
                 pvctl_cell_string(ctx->table, smap_get_def(
                     &native->external_ids, GATEWAY_WIRE_VLAN, ""));
             }
+            if (headings[4] && headings[6]) {
+                pvctl_cell_string(ctx->table,
+                                  native->array ? native->array : "");
+            }
         }
     }
 }
@@ -691,7 +725,7 @@ const struct ctl_command_syntax pvctl_switch_commands[] = {
       "--if-exists,--force", RW },
     { "port-list", 0, 1, "[SWITCH]", pre_switch, cmd_port_list, NULL, "",
       RO },
-    { "native-add", 2, 6, "SWITCH GID [VLAN] [DESCRIPTION] [SETTING]...",
+    { "native-add", 2, 7, "SWITCH GID [VLAN] [DESCRIPTION] [SETTING]...",
       pre_native, cmd_native_add, NULL, "--may-exist", RW },
     { "native-del", 2, 3, "SWITCH GID [VLAN]", pre_native, cmd_native_del,
       NULL, "--if-exists", RW },

@@ -176,7 +176,8 @@ pvctl_clear_port(const struct pvrec_port *port)
         &pvrec_port_col_vlan, &pvrec_port_col_requested_host,
         &pvrec_port_col_allowed_gids, &pvrec_port_col_allowed_peers,
         &pvrec_port_col_port_group, &pvrec_port_col_options,
-        &pvrec_port_col_inherited, &pvrec_port_col_hosts, NULL
+        &pvrec_port_col_inherited, &pvrec_port_col_hosts,
+        &pvrec_port_col_arrays, NULL
     };
 
     clear_unwritten(&port->header_, columns);

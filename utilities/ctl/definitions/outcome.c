@@ -65,12 +65,12 @@ put_vlan(struct ds *settings, int64_t vlan)
 }
 
 static void
-put_peers(struct ds *settings, char *const *peers, size_t n)
+put_list(struct ds *settings, const char *key, char *const *items, size_t n)
 {
     if (n) {
-        char *list = inherit_join(peers, n);
+        char *list = inherit_join(items, n);
 
-        put_setting(settings, "peers", list);
+        put_setting(settings, key, list);
         free(list);
     }
 }
@@ -179,13 +179,21 @@ describe_host(struct outcome *o, const struct pvrec_switch *sw,
     }
 }
 
+/* All but the VLAN. */
+static void
+put_group(struct ds *settings, const struct pvrec_port_group *group)
+{
+    put_list(settings, "peers", group->allowed_peers, group->n_allowed_peers);
+    put_list(settings, "arrays", group->arrays, group->n_arrays);
+    put_port_options(settings, &group->options, &group->external_ids);
+}
+
 static void
 describe_group(struct outcome *o, const struct pvrec_port_group *group)
 {
     outcome_init(o, "portgroup", group->name, "");
     put_vlan(&o->settings, group->vlan);
-    put_peers(&o->settings, group->allowed_peers, group->n_allowed_peers);
-    put_port_options(&o->settings, &group->options, &group->external_ids);
+    put_group(&o->settings, group);
 }
 
 static void
@@ -252,7 +260,8 @@ describe_port(struct outcome *o, const struct pvrec_switch *sw,
     const char *host = port_hosts_get_place(port);
 
     if (port->created_by[0]
-        || (!port->port_group && smap_is_empty(&port->options)
+        || (!port->port_group && !port->n_arrays
+            && smap_is_empty(&port->options)
             && !(host && pvctl_is_member(sw, host)))) {
         return false;
     }
@@ -270,8 +279,10 @@ describe_port(struct outcome *o, const struct pvrec_switch *sw,
         put_vlan(&o->settings, *port->vlan);
     }
     if (inherit_owns_peers(port)) {
-        put_peers(&o->settings, port->allowed_peers, port->n_allowed_peers);
+        put_list(&o->settings, "peers", port->allowed_peers,
+                 port->n_allowed_peers);
     }
+    put_list(&o->settings, "arrays", port->arrays, port->n_arrays);
     put_port_options(&o->settings, &port->options, &port->external_ids);
     if (!host) {
         o->state = "pending";
@@ -513,8 +524,7 @@ list_group(struct ctl_context *ctx, const struct pvrec_port_group *group)
     PVCTL_FOR_EACH_PORT_OF (port, group->switch_) {
         n_ports += outcome_port_is_in(port, group);
     }
-    put_peers(&settings, group->allowed_peers, group->n_allowed_peers);
-    put_port_options(&settings, &group->options, &group->external_ids);
+    put_group(&settings, group);
     table_add_row(ctx->table);
     add_text_cell(ctx->table, group->switch_);
     add_text_cell(ctx->table, group->name);

@@ -13,6 +13,7 @@
 #include "common/setting.h"
 #include "common/value.h"
 #include "ctl/db/pvctl.h"
+#include "ctl/definitions/arrays.h"
 #include "ctl/definitions/clean.h"
 #include "ctl/definitions/outcome.h"
 #include "util.h"
@@ -26,6 +27,7 @@ settings_normalize_key(const char *word)
         { "tag", "vlan" },
         { "requested-host", "host" },
         { "hosts", "host" },
+        { "array", "arrays" },
         { "port-group", "portgroup" },
         { "allowed-peers", "peers" },
         { "pvrdma-allowed-peers", "peers" },
@@ -124,6 +126,8 @@ settings_add(struct settings *s, struct ctl_context *ctx, const char *key,
                   "\"portgroup-unset\" remove a setting", key);
     } else if (!strcmp(key, "vlan")) {
         pvctl_parse_vlan(ctx, value, &s->vlan);
+    } else if (!strcmp(key, "arrays")) {
+        arrays_parse(ctx, value, &s->arrays);
     } else if (!strcmp(key, "host")) {
         s->host = value;
     } else if (!strcmp(key, "portgroup")) {
@@ -139,6 +143,7 @@ settings_init_empty(struct settings *s, const char *switch_)
 {
     *s = (struct settings) { .switch_ = switch_, .vlan = -1 };
     sset_init(&s->peers);
+    sset_init(&s->arrays);
     smap_init(&s->options);
 }
 
@@ -181,6 +186,7 @@ void
 settings_uninit(struct settings *s)
 {
     sset_destroy(&s->peers);
+    sset_destroy(&s->arrays);
     smap_destroy(&s->options);
 }
 
@@ -209,11 +215,12 @@ settings_apply_to_switch(const struct settings *s, struct ctl_context *ctx,
     }
 }
 
-/* Returns true unless a VLAN, a host, a group or peers are given. */
+/* Returns true unless a VLAN, a host, a group, peers or arrays are given. */
 bool
 settings_are_options(const struct settings *s)
 {
-    return s->vlan < 0 && !s->host && !s->group && !s->has_peers;
+    return s->vlan < 0 && !s->host && !s->group && !s->has_peers
+           && sset_is_empty(&s->arrays);
 }
 
 /* Does 'sw' refuse changes that end traffic?  It does unless an operator's

@@ -29,6 +29,7 @@ struct settings {
     const char *group;          /* NULL if not given; points into argv. */
     bool has_peers;             /* Is "peers" given? */
     struct sset peers;          /* As Port:allowed_peers. */
+    struct sset arrays;         /* As Port:arrays; empty if not given. */
     struct smap options;        /* All other keys. */
 };
 

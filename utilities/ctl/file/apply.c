@@ -8,6 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/array-names.h"
 #include "common/definition.h"
 #include "common/gateway-keys.h"
 #include "common/roce-options.h"
@@ -17,6 +18,7 @@
 #include "ctl/commands/define.h"
 #include "ctl/db/hostnames.h"
 #include "ctl/db/pvctl.h"
+#include "ctl/definitions/arrays.h"
 #include "ctl/definitions/bare-names.h"
 #include "ctl/definitions/clean.h"
 #include "ctl/definitions/outcome.h"
@@ -149,11 +151,12 @@ write_native(struct ctl_context *ctx, const struct statement *s,
 {
     const char *description = smap_get(&s->settings, "description");
     const char *protocol = smap_get(&s->settings, "protocol");
+    const char *name = smap_get(&s->settings, "name");
 
     if (smap_count(&s->settings) - smap_count(&parts->external_ids)
-        > 1U + !!description + !!protocol) {
+        > 1U + !!description + !!protocol + !!name) {
         ctl_error(ctx, "the settings of a native endpoint are vlan, protocol, "
-                  GATEWAY_WIRE_VLAN " and description");
+                  "name, " GATEWAY_WIRE_VLAN " and description");
         return NULL;
     }
 
@@ -169,6 +172,9 @@ write_native(struct ctl_context *ctx, const struct statement *s,
     pvrec_native_endpoint_set_vlan(row, parts->settings.vlan);
     pvrec_native_endpoint_set_description(row, description ? description : "");
     define_set_protocol(ctx, row, protocol ? protocol : "any");
+    if (!ctx->error) {
+        arrays_name_native(ctx, row, name ? name : ARRAY_NAME_NONE);
+    }
     pvrec_native_endpoint_set_external_ids(row, &parts->external_ids);
     free(gid);
     return row;
@@ -188,6 +194,9 @@ write_group(struct ctl_context *ctx, const struct statement *s,
     pvrec_port_group_set_name(group, s->name);
     pvrec_port_group_set_vlan(group, 0);
     pvrec_port_group_set_allowed_peers(group, NULL, 0);
+    if (group->n_arrays) {      /* An older schema lacks the column. */
+        pvrec_port_group_set_arrays(group, NULL, 0);
+    }
     pvrec_port_group_set_options(group, NULL);
     pvrec_port_group_set_external_ids(group, &parts->external_ids);
     define_set_group(ctx, group, &parts->settings);

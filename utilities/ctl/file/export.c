@@ -121,6 +121,15 @@ put_optional(struct statement *s, const char *key, const char *value)
     }
 }
 
+static void
+put_arrays(struct statement *s, char *const arrays[], size_t n)
+{
+    if (n) {
+        smap_add_nocopy(&s->settings, xstrdup("arrays"),
+                        inherit_join(arrays, n));
+    }
+}
+
 static struct statement *
 add_row(struct statements *list, enum statement_kind kind, const char *switch_,
         const char *name, const void *row, const struct smap *external_ids)
@@ -171,6 +180,7 @@ add_native(struct statements *list, const struct pvrec_native_endpoint *native)
     smap_add_format(&s->settings, "vlan", "%"PRId64, native->vlan);
     put_optional(s, "description", native->description);
     put_optional(s, "protocol", native->protocol);
+    put_optional(s, "name", native->array);
     free(address);
 }
 
@@ -182,6 +192,7 @@ add_group(struct statements *list, const struct pvrec_port_group *group)
 
     smap_add_format(&s->settings, "vlan", "%"PRId64, group->vlan);
     put_peers(s, group->allowed_peers, group->n_allowed_peers);
+    put_arrays(s, group->arrays, group->n_arrays);
     put_port_options(s, &group->options, &group->external_ids);
 }
 
@@ -205,6 +216,7 @@ add_port(struct statements *list, const struct pvrec_port *port)
               inherit_owns_peers(port) ? port->n_allowed_peers : 0);
     put_list(s, "allowed-gids", port->allowed_gids, port->n_allowed_gids,
              NULL);
+    put_arrays(s, port->arrays, port->n_arrays);
     put_port_options(s, &port->options, &port->external_ids);
 }
 

@@ -98,23 +98,6 @@ append(const char *name, const char *bridge, const char *type)
     return d;
 }
 
-/* Returns NULL if the port 'row' has no group, or that does not exist. */
-static const struct pvrec_port_group *
-find_group(const struct replica *db, const struct pvrec_port *row)
-{
-    const struct pvrec_port_group *group = NULL;
-
-    if (row->port_group) {
-        SELECTION_FOR_EACH (group, replica_find(db, REPLICA_GROUPS,
-                                                row->port_group)) {
-            if (!strcmp(group->switch_, row->switch_)) {
-                break;
-            }
-        }
-    }
-    return group;
-}
-
 static bool
 is_listed(const struct pvrec_port *row)
 {
@@ -141,7 +124,7 @@ static void
 add_port(const struct replica *db, const struct pvrec_port *row)
 {
     struct definition *d = append(row->name, row->switch_, "pvrdma");
-    const struct pvrec_port_group *group = find_group(db, row);
+    const struct pvrec_port_group *group = replica_find_group(db, row);
     struct ds peers = DS_EMPTY_INITIALIZER;
 
     if (strcmp(row->requested_host, current.host) != 0 && !is_listed(row)) {

@@ -263,7 +263,8 @@ leave(void)
         struct policy_rule rule;
 
         policy_rule_init(&rule, node->name);
-        n += rule.kind <= POLICY_PATH && rule.kind != POLICY_HOSTS;
+        n += rule.kind <= POLICY_PATH && rule.kind != POLICY_HOSTS
+             && rule.kind != POLICY_ARRAYS;
         policy_rule_uninit(&rule);
     }
     VLOG(n ? VLL_WARN : VLL_INFO, "this host no longer has the Pvrdma "

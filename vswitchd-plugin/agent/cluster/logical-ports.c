@@ -44,6 +44,7 @@ logical_port_destroy(void *lp_)
 
     sset_destroy(&lp->allowed_gids);
     sset_destroy(&lp->allowed_peers);
+    sset_destroy(&lp->arrays);
     sset_destroy(&lp->hosts);
     free(lp->requested_host);
     free(lp->group);
@@ -96,6 +97,7 @@ logical_port_ensure(const char *bridge, const char *port)
         lp = xzalloc(sizeof *lp);
         sset_init(&lp->allowed_gids);
         sset_init(&lp->allowed_peers);
+        sset_init(&lp->arrays);
         sset_init(&lp->hosts);
         lp->vlan = -1;
         port_map_add(&logical_ports, bridge, port, lp);
@@ -147,6 +149,19 @@ add_hosts(struct logical_port *lp, const struct pvrec_port *row,
 }
 
 static void
+add_arrays(struct logical_port *lp, const struct pvrec_port *row,
+           const struct replica *db)
+{
+    const struct pvrec_port_group *group = replica_find_group(db, row);
+
+    if (row->n_arrays) {
+        sset_add_array(&lp->arrays, row->arrays, row->n_arrays);
+    } else if (group) {
+        sset_add_array(&lp->arrays, group->arrays, group->n_arrays);
+    }
+}
+
+static void
 add_row(const struct pvrec_port *row, const struct replica *db)
 {
     struct logical_port *lp = logical_port_ensure(row->switch_, row->name);
@@ -172,6 +187,7 @@ add_row(const struct pvrec_port *row, const struct replica *db)
     lp->definition_id = definition_get_id(&row->external_ids, row->namespace_);
     add_items(&lp->allowed_gids, row->allowed_gids, row->n_allowed_gids);
     add_items(&lp->allowed_peers, row->allowed_peers, row->n_allowed_peers);
+    add_arrays(lp, row, db);
 }
 
 /* Demands 'path' of all pairs of 'bridge', which has no such demand yet. */

@@ -37,6 +37,7 @@ struct logical_port {
     int vlan;                   /* -1: any. */
     struct sset allowed_gids;   /* In their one form.  Empty: any. */
     struct sset allowed_peers;  /* Empty: all. */
+    struct sset arrays;         /* The names that it declares. */
     char *requested_host;       /* Or NULL. */
     struct sset hosts;          /* Among which it follows its VM; or empty. */
     bool has_all_hosts;         /* Were the switch's hosts put in for "*"? */

@@ -30,6 +30,7 @@ static const char *const kind_names[] = {
     [POLICY_VLAN] = "vlan\t", [POLICY_GROUP] = "group\t",
     [POLICY_HOSTS] = "hosts\t", [POLICY_PATH] = "path\t",
     [POLICY_MEMBERS] = "members\t", [POLICY_NATIVE] = "native\t",
+    [POLICY_ARRAYS] = "arrays\t",
 };
 
 /* A port's group is a rule only if a list of peers names that group. */
@@ -106,7 +107,7 @@ read_port(const struct logical_port *lp, enum policy_kind kind)
                                  : make_list(&lp->hosts);
     }
     return make_list(kind == POLICY_PEERS ? &lp->allowed_peers
-                                          : &lp->allowed_gids);
+                     : kind == POLICY_GIDS ? &lp->allowed_gids : &lp->arrays);
 }
 
 /* Keys. */
@@ -256,11 +257,15 @@ collect_natives(const struct replica *db, struct json *rules)
         char *name = xasprintf("%"PRId64"/%s", row->vlan, row->gid);
         const char *wire_vlan = smap_get_def(&row->external_ids,
                                              GATEWAY_WIRE_VLAN, "auto");
-
-        put_rule(rules, POLICY_NATIVE, row->switch_, name, json_array_create_3(
+        struct json *value = json_array_create_3(
             json_string_create(row->protocol ? row->protocol : "any"),
             json_string_create(wire_vlan),
-            json_string_create(row->description)));
+            json_string_create(row->description));
+
+        if (row->array) {
+            json_array_add(value, json_string_create(row->array));
+        }
+        put_rule(rules, POLICY_NATIVE, row->switch_, name, value);
         free(name);
     }
 }
@@ -427,7 +432,7 @@ policy_rule_get_native(const struct policy_rule *rule,
     unsigned int vlan, wire_vid;
     int n = 0;
 
-    if (rule->kind != POLICY_NATIVE || json_array_size(value) != 3
+    if (rule->kind != POLICY_NATIVE || json_array_size(value) < 3
         || !ovs_scan(rule->name, "%u/%n", &vlan, &n) || vlan > VLAN_VID_MASK
         || inet_pton(AF_INET6, rule->name + n, &native->gid) != 1) {
         return false;
@@ -440,6 +445,8 @@ policy_rule_get_native(const struct policy_rule *rule,
                             && wire_vid <= VLAN_VID_MASK;
     native->wire_vid = native->has_wire_vlan ? wire_vid : 0;
     native->description = json_string(json_array_at(value, 2));
+    native->array = json_array_size(value) > 3
+                    ? json_string(json_array_at(value, 3)) : "";
     return true;
 }
 
@@ -515,6 +522,8 @@ policy_rule_apply(const struct policy_rule *rule, const struct json *value)
     } else if (rule->kind == POLICY_HOSTS) {
         policy_value_to_set(value, &lp->hosts);
         lp->has_all_hosts = false;
+    } else if (rule->kind == POLICY_ARRAYS) {
+        policy_value_to_set(value, &lp->arrays);
     } else {
         policy_value_to_set(value, (rule->kind == POLICY_PEERS
                                     ? &lp->allowed_peers : &lp->allowed_gids));

@@ -15,10 +15,12 @@
  *     "gids     SWITCH  PORT": ["::ffff:10.0.0.1"]
  *     "vlan     SWITCH  PORT": ["20"]
  *     "group    SWITCH  PORT": ["storage"]
+ *     "arrays   SWITCH  PORT": ["array1"], its own or its group's
  *     "hosts    SWITCH  PORT": ["h1", "h2"], among which it follows its VM
  *     "path     SWITCH      ": ["tcp"]
  *     "members  SWITCH      ": ["h1", "h2"]
- *     "native   SWITCH  VLAN/GID": [protocol, wire-vlan, description]
+ *     "native   SWITCH  VLAN/GID": [protocol, wire-vlan, description], and
+ *                                  then the array's name, if it has one
  *
  * [""] takes a port out of its group, and shuts a native endpoint out.
  *
@@ -40,8 +42,8 @@ struct sset;
 
 /* Those of a port come first. */
 enum policy_kind {
-    POLICY_PEERS, POLICY_GIDS, POLICY_VLAN, POLICY_GROUP, POLICY_HOSTS,
-    POLICY_PATH, POLICY_MEMBERS, POLICY_NATIVE,
+    POLICY_PEERS, POLICY_GIDS, POLICY_VLAN, POLICY_GROUP, POLICY_ARRAYS,
+    POLICY_HOSTS, POLICY_PATH, POLICY_MEMBERS, POLICY_NATIVE,
 };
 
 /* The key of a rule, parsed. */
@@ -61,6 +63,7 @@ struct policy_native {
     bool has_wire_vlan;         /* Is 'wire_vlan' a VLAN? */
     uint16_t wire_vid;          /* That VLAN, or 0. */
     const char *description;    /* The operator's. */
+    const char *array;          /* The name of its array, or "". */
 };
 
 /* Sets of rules. */

@@ -9,6 +9,7 @@
 
 #include "agent/cluster/policy-merge.h"
 #include "agent/cluster/policy-rules.h"
+#include "common/array-names.h"
 #include "common/ovs-compat.h"
 #include "openvswitch/dynamic-string.h"
 #include "smap.h"
@@ -59,6 +60,9 @@ describe_port(const struct policy_rule *rule, const struct json *kept,
         [POLICY_VLAN] = { "vlan", "VLAN" },
         [POLICY_GROUP] = { "portgroup", "port group" },
         [POLICY_HOSTS] = { "host", "hosts" },
+
+        /* It is listed after "native endpoint", whose adoption it needs. */
+        [POLICY_ARRAYS] = { "arrays", "wanted arrays" },
     };
     const char *key = settings[rule->kind].key;
 
@@ -123,6 +127,10 @@ describe_native(const struct policy_rule *rule, const struct json *kept,
         put_setting(command, "protocol", native.protocol);
         if (exists || native.has_wire_vlan) {
             put_setting(command, "wire-vlan", native.wire_vlan);
+        }
+        if (native.array[0] || json_array_size(stored) > 3) {
+            put_setting(command, "name",
+                        native.array[0] ? native.array : ARRAY_NAME_NONE);
         }
         if (exists || native.description[0]) {
             put_setting(command, "description", native.description);

@@ -24,6 +24,7 @@ remote_natives_clear(void)
     for (size_t i = 0; i < n_natives; i++) {
         free(CONST_CAST(char *, natives[i].bridge));
         free(CONST_CAST(char *, natives[i].description));
+        free(CONST_CAST(char *, natives[i].array));
     }
     free(natives);
     natives = NULL;
@@ -59,6 +60,7 @@ read_rules(const struct json *rules)
             native->has_wire_vlan = found.has_wire_vlan;
             native->wire_vlan = found.wire_vid;
             native->description = xstrdup(found.description);
+            native->array = xstrdup(found.array);
             memcpy(native->gid, &found.gid, sizeof native->gid);
         }
         policy_rule_uninit(&rule);

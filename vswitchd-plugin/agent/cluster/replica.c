@@ -132,6 +132,23 @@ replica_find_switch(const struct replica *db, const char *name)
     return row;
 }
 
+/* Returns NULL if the port 'row' has no group, or that does not exist. */
+const struct pvrec_port_group *
+replica_find_group(const struct replica *db, const struct pvrec_port *row)
+{
+    const struct pvrec_port_group *group = NULL;
+
+    if (row->port_group) {
+        SELECTION_FOR_EACH (group, replica_find(db, REPLICA_GROUPS,
+                                                row->port_group)) {
+            if (!strcmp(group->switch_, row->switch_)) {
+                break;
+            }
+        }
+    }
+    return group;
+}
+
 /* What depends on what. */
 
 /* Adds the ports with the GID of 'row' to 'scope', and to 'added' if they are

@@ -18,6 +18,7 @@
 
 struct ovsdb_idl;
 struct ovsdb_idl_index;
+struct pvrec_port;
 
 enum replica_index {
     REPLICA_PORTS,
@@ -48,6 +49,8 @@ struct selection replica_select(const struct replica *, enum replica_index,
                                 const struct scope *);
 const struct pvrec_switch *replica_find_switch(const struct replica *,
                                                const char *name);
+const struct pvrec_port_group *replica_find_group(const struct replica *,
+                                                  const struct pvrec_port *);
 void replica_add_gid_sharers(const struct replica *, struct scope *);
 
 #endif /* agent/cluster/replica.h */

@@ -148,6 +148,7 @@ struct path_native {
     uint16_t vlan;
     uint8_t gid[16];
     const char *description;
+    const char *array;          /* Its array's name, or "". */
     bool is_nvme;               /* Has protocol=nvme. */
     bool has_wire_vlan;         /* Does a gateway leave only on the next? */
     uint16_t wire_vlan;
@@ -260,6 +261,7 @@ bool path_needs_reprieve(const struct path_port *,
 char *path_explain_stale(const struct path_port *);
 bool path_check_native(const struct path_port *, struct path_decision *);
 bool path_admits_natives(const struct path_view *, const struct path_port *);
+bool path_is_for_gateway(const struct path_port *, const struct path_native *);
 bool path_may_use_gateway(const struct path_port *,
                           const struct path_native *);
 bool path_is_far(const struct path_port *);
