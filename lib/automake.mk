@@ -70,6 +70,7 @@ libpvrdma_base_la_SOURCES = \
 	lib/wire/pins.h \
 	lib/wire/rate.h \
 	lib/wire/cm-msg.h \
+	lib/wire/path-cause.h \
 	lib/wire/port-msg-cm.h \
 	lib/wire/port-msg-faults.h \
 	lib/wire/chan-frames.c \

@@ -61,6 +61,8 @@ libpvrdma_settings_la_SOURCES = \
 	vswitchd-plugin/common/nqn-owners.h \
 	vswitchd-plugin/common/nqn.c \
 	vswitchd-plugin/common/nqn.h \
+	vswitchd-plugin/common/path-causes.c \
+	vswitchd-plugin/common/path-causes.h \
 	vswitchd-plugin/common/peer-list.c \
 	vswitchd-plugin/common/peer-list.h \
 	vswitchd-plugin/common/pod-name.c \
@@ -293,8 +295,10 @@ libpvrdma_agent_a_SOURCES = \
 	vswitchd-plugin/agent/gateway/handover-plan.h \
 	vswitchd-plugin/agent/gateway/handover.c \
 	vswitchd-plugin/agent/gateway/handover.h \
-	vswitchd-plugin/agent/gateway/path-checks.c \
-	vswitchd-plugin/agent/gateway/path-checks.h \
+	vswitchd-plugin/agent/gateway/path-watch.c \
+	vswitchd-plugin/agent/gateway/path-watch.h \
+	vswitchd-plugin/agent/gateway/vm-arrays.c \
+	vswitchd-plugin/agent/gateway/vm-arrays.h \
 	vswitchd-plugin/agent/gateway/vm-paths.c \
 	vswitchd-plugin/agent/gateway/vm-paths.h \
 	vswitchd-plugin/agent/handlers.c \

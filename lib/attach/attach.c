@@ -350,6 +350,18 @@ attach_ask_neighbour(struct attach *attach, const uint8_t gid[16])
     }
 }
 
+/* The same for a guest's 'question'.  The answer goes to ops->vm_disks. */
+void
+attach_ask_disks(struct attach *attach, const struct disks_question *question)
+{
+    struct port_msg_vm_disks_question msg = { .question = *question };
+
+    if (attach->is_vm && attach->state == ATTACH_UP && attach->stale_agreed
+        && !attach_wants_write(attach)) {
+        attach_notify(attach, &msg.hdr, PORT_MSG_VM_DISKS, sizeof msg);
+    }
+}
+
 /* Sends the latest report once nothing else waits, so that at most one is
  * queued however many a guest causes. */
 static void
@@ -683,6 +695,11 @@ handle_packet(struct attach *attach, const struct port_msg_hdr *hdr,
     case PORT_MSG_VM_ROUTES:
         if (attach->is_vm) {
             attach->ops->vm_routes(attach->aux, (const void *) hdr);
+        }
+        break;
+    case PORT_MSG_VM_DISKS:
+        if (attach->is_vm) {
+            attach->ops->vm_disks(attach->aux, (const void *) hdr);
         }
         break;
     case PORT_MSG_CHANGED: {

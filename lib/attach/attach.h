@@ -92,6 +92,7 @@ struct attach_ops {
     void (*vm_settings)(void *aux, const struct port_msg_vm_settings *);
     void (*vm_dhcp)(void *aux, const struct port_msg_vm_dhcp *);
     void (*vm_routes)(void *aux, const struct port_msg_vm_routes *);
+    void (*vm_disks)(void *aux, const struct port_msg_vm_disks *);
     void (*vm_leave)(void *aux, const struct port_msg_vm_leave *);
     void (*vm_stale)(void *aux);        /* The agent has set 'is_stale'. */
 
@@ -181,6 +182,7 @@ void attach_group(struct attach *, enum port_msg_type, uint32_t qpn,
 void attach_listen(struct attach *, const uint8_t own[PORT_CM_ID_SIZE],
                    uint32_t service, enum port_cm_use, uintptr_t cookie);
 void attach_ask_neighbour(struct attach *, const uint8_t gid[16]);
+void attach_ask_disks(struct attach *, const struct disks_question *);
 void attach_report_vm(struct attach *, uint32_t device_version,
                       const char *problem);
 void attach_refuse_channel(struct attach *, uint32_t id);

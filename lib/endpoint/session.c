@@ -391,6 +391,16 @@ handle_vm_dhcp(void *device_, const struct port_msg_vm_dhcp *msg)
 }
 
 static void
+handle_vm_disks(void *device_, const struct port_msg_vm_disks *msg)
+{
+    struct device *device = device_;
+
+    if (device->ops->disks) {
+        device->ops->disks(device->aux, &msg->answer);
+    }
+}
+
+static void
 handle_vm_routes(void *device_, const struct port_msg_vm_routes *msg)
 {
     struct device *device = device_;
@@ -447,6 +457,7 @@ const struct attach_ops session_attach_ops = {
     .vm_settings = handle_vm_settings,
     .vm_dhcp = handle_vm_dhcp,
     .vm_routes = handle_vm_routes,
+    .vm_disks = handle_vm_disks,
     .vm_leave = handover_handle_answer,
     .vm_stale = tell_port_changed,
     .roce_link = roce_session_handle_link,

@@ -330,6 +330,18 @@ device_ask_neighbour(struct device *device, const uint8_t gid[16])
     }
 }
 
+/* The same for a guest's 'question', and ops->disks. */
+void
+device_ask_disks(struct device *device, const struct disks_question *question)
+{
+    if (device_usable(device)) {
+        pthread_mutex_lock(&device->mutex);
+        attach_ask_disks(&device->attach, question);
+        session_sent(device);
+        pthread_mutex_unlock(&device->mutex);
+    }
+}
+
 /* Tells the agent, and each later one, the VM's 'device_version' and its
  * latest 'problem': a sentence for the operator, of which 255 bytes count, or
  * NULL for none.  'flags' are those of VM_STATE.  Takes the mutex, so not

@@ -40,6 +40,8 @@ struct port_msg_cm;
 struct port_msg_roce_link;
 struct port_msg_vm_dhcp;
 struct port_msg_vm_routes;
+struct disks_answer;
+struct disks_question;
 struct qp;
 struct cq;
 struct tap_ops;
@@ -109,6 +111,9 @@ struct device_ops {
     void (*dhcp)(void *aux, const struct port_msg_vm_dhcp *);
     void (*routes)(void *aux, const struct port_msg_vm_routes *);
 
+    /* Takes the answer to device_ask_disks(), likewise. */
+    void (*disks)(void *aux, const struct disks_answer *);
+
     /* Takes the agent's answers to handover_ask(), with the mutex held. */
     void (*left)(void *aux, unsigned int step, int error);
 
@@ -173,6 +178,7 @@ void device_get_attr(struct device *, struct device_attr *);
 
 /* For the device of a VM. */
 void device_ask_neighbour(struct device *, const uint8_t gid[16]);
+void device_ask_disks(struct device *, const struct disks_question *);
 void device_report_vm(struct device *, uint32_t device_version,
                       uint8_t flags, const char *problem);
 

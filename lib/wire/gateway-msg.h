@@ -23,6 +23,8 @@
 #include <stdint.h>
 #include <string.h>
 
+#include "wire/path-cause.h"
+
 #define GATEWAY_MSG_VERSION 3
 
 #define GATEWAY_LISTEN_FD 3     /* Inherited: the agent connects to it. */
@@ -30,6 +32,7 @@
 #define GATEWAY_MAX_ROUTES 2048
 #define GATEWAY_MAX_LINKS 1024
 #define GATEWAY_MAX_ACCOUNTS 32
+#define GATEWAY_MAX_ENDS 64
 #define GATEWAY_NQN_SIZE 256    /* With nulls up to the end, at least one. */
 
 /* What the links to one address and port share at least. */
@@ -70,8 +73,9 @@ struct gateway_probe {
  * A Connect command waits until 'nqn' is its host NQN.  Its link ends if there
  * is a 'refusal' then.
  *
- * Release 0.9.0 takes 'max_rate' for the end of 'nqn'.  An NQN has at most 223
- * bytes, so its agent sends zeros there, and its gateway ignores the value. */
+ * Release 0.9.0 takes the two members after 'nqn' for its end.  An NQN has at
+ * most 223 bytes, so its agent sends zeros there, and its gateway ignores the
+ * values. */
 struct gateway_config {
     uint32_t version;
     uint32_t n_routes;
@@ -79,7 +83,8 @@ struct gateway_config {
     uint8_t gid[16];            /* Of the gateway's port. */
     uint64_t room;              /* What the VM's other gateways leave. */
     char refusal[200];          /* Why the VM may not use 'nqn', or empty. */
-    char nqn[GATEWAY_NQN_SIZE - 8];     /* Of a status. */
+    char nqn[GATEWAY_NQN_SIZE - 16];    /* Of a status. */
+    uint64_t takes_ends;        /* 1: gateway_ends may follow a status. */
     uint64_t max_rate;          /* The VM's, in bits a second; 0: no limit. */
     struct gateway_probe probe;
     struct gateway_route routes[GATEWAY_MAX_ROUTES];
@@ -160,6 +165,18 @@ struct gateway_status {
     struct gateway_link links[GATEWAY_MAX_LINKS];
 };
 
+/* How the last link to each address has ended.  An address keeps its place,
+ * and further ones are left out.  In a packet it follows the status's last
+ * link. */
+struct gateway_ends {
+    struct gateway_end {
+        uint8_t array[16];
+        uint32_t serial;        /* Changes with each end; 0: unused. */
+        uint32_t cause;         /* enum path_cause. */
+    } all[GATEWAY_MAX_ENDS];
+};
+
+static_assert(sizeof(struct gateway_ends) == 1536, "wire format");
 static_assert(sizeof(struct gateway_route) == 36, "wire format");
 static_assert(sizeof(struct gateway_link) == 88, "wire format");
 static_assert(offsetof(struct gateway_config, probe) == 496, "wire format");

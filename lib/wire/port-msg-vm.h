@@ -15,6 +15,8 @@
  *        | <---------- VM_PORT, VM_SETTINGS, VM_DHCP |
  *        | NEIGHBOUR (an address) -----------------> |
  *        | <--- NEIGHBOUR (its MAC), if it was found |
+ *        | VM_DISKS (the guest's host NQN) --------> |
+ *        | <----- VM_DISKS (its arrays, and its NQN) |
  *        | <--------------- VM_STALE --------------> |
  *        | VM_LEAVE -------------------------------> |
  *        | <----- BOUND, REVOKE, VM_DETAIL, VM_LEAVE |
@@ -24,6 +26,7 @@
 #include <errno.h>
 #include <stdint.h>
 
+#include "wire/disks.h"
 #include "wire/port-msg.h"
 
 #define PORT_VM_PROBLEM_SIZE 256        /* With the final null. */
@@ -54,6 +57,10 @@ enum port_vm_process {
 };
 #define PORT_VM_LACKS(PROCESS) (4U << (PROCESS))
 
+/* No driver has started the device since its last reset.  A device of release
+ * 0.9.0 does not tell. */
+#define PORT_VM_NO_DRIVER 32
+
 /* In one VM_STATE only: the device's last process has crashed. */
 #define PORT_VM_CRASHED 128
 
@@ -66,7 +73,8 @@ port_vm_process_name(enum port_vm_process process)
 }
 
 /* VM_STATE.  Replaces what the session reported before.  The header's flags
- * have an enum port_vm_waking and PORT_VM_LACKS() of each dead process. */
+ * have an enum port_vm_waking, PORT_VM_LACKS() of each dead process, and the
+ * two above. */
 struct port_msg_vm_state {
     struct port_msg_hdr hdr;
     uint32_t device_version;    /* PVRDMA device version; 0: not known. */
@@ -119,6 +127,18 @@ struct port_msg_vm_routes {
     struct port_msg_hdr hdr;
     uint32_t arrays[PORT_VM_MAX_ROUTES];        /* IPv4, in network order; the
                                                  * unused ones are 0. */
+};
+
+/* VM_DISKS, from PORT_MSG_VERSION_STALE on.  The device passes both on between
+ * its guest and the agent. */
+struct port_msg_vm_disks_question {
+    struct port_msg_hdr hdr;
+    struct disks_question question;
+};
+
+struct port_msg_vm_disks {
+    struct port_msg_hdr hdr;
+    struct disks_answer answer;
 };
 
 /* VM_STALE, from PORT_MSG_VERSION_STALE on.  A stale guest has resumed a state
@@ -201,6 +221,8 @@ struct port_msg_vm_detail {
 
 static_assert(sizeof(struct port_msg_vm_detail) == 528, "wire format");
 static_assert(sizeof(struct port_msg_vm_dhcp) == 24, "wire format");
+static_assert(sizeof(struct port_msg_vm_disks) == 1272, "wire format");
+static_assert(sizeof(struct port_msg_vm_disks_question) == 248, "wire format");
 static_assert(sizeof(struct port_msg_vm_routes) == 128, "wire format");
 static_assert(sizeof(struct port_msg_vm_leave) == 32, "wire format");
 static_assert(sizeof(struct port_msg_vm_port) == 32, "wire format");

@@ -50,7 +50,7 @@
 
 #define PORT_MSG_MAGIC 0x50565244u      /* "PVRD" */
 #define PORT_MSG_VERSION_OLDEST 4       /* An earlier one is refused. */
-#define PORT_MSG_VERSION_STALE 5        /* Adds VM_STALE and
+#define PORT_MSG_VERSION_STALE 5        /* Adds VM_STALE, VM_DISKS and
                                          * PORT_VM_HAS_RUN. */
 
 #define PORT_MSG_MAX_FDS 4
@@ -106,10 +106,11 @@ enum port_msg_type {
     PORT_MSG_DIRECT_SHARE = 57,
     PORT_MSG_DIRECT_UNSHARE = 58,
 
-    /* Notices of a VM's device; the agent answers the last two in kind. */
+    /* Notices of a VM's device; the agent answers the last three in kind. */
     PORT_MSG_VM_STATE = 29,     /* Its device version and latest problem. */
     PORT_MSG_NEIGHBOUR = 30,    /* The MAC of another port. */
     PORT_MSG_VM_LEAVE = 49,     /* It goes on in another session. */
+    PORT_MSG_VM_DISKS = 67,     /* The arrays that its guest is to have. */
 
     /* A notice of either. */
     PORT_MSG_VM_STALE = 63,     /* The guest's state has run before. */

@@ -123,6 +123,26 @@ def initiator(bed):
     nvme(bed, *bed.pair())
 
 
+@case('declared', 'NVMe: a declared array is watched without a gateway')
+def declared(bed):
+    def declare(protocol, name):
+        output('pvrdma-ctl', '--end-traffic', '--may-exist', 'native-add',
+               'dvs0', peer.port.ip, f'protocol={protocol}', f'name={name}',
+               '--', 'port-set', 'dvs0', vm.port.name, f'arrays={name}')
+
+    def wait_until_path(state):
+        wait_for(f'a {state} path', lambda: (
+            f'path to array {peer.port.ip}: {state}' in vm.port.show()))
+
+    peer, vm = bed.pair()
+    declare('nvme', 'disks')
+    with disk(peer, vm):
+        wait_until_path('live')
+        expect_roce(vm, peer)
+    wait_until_path('lost')
+    declare('any', 'none')
+
+
 @case('target', 'NVMe: the VM serves a disk')
 def target(bed):
     nvme(bed, *bed.pair()[::-1])

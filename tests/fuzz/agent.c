@@ -22,7 +22,6 @@
 #include "agent/far.h"
 #include "agent/gateway/gateways.h"
 #include "agent/gateway/handover.h"
-#include "agent/gateway/path-checks.h"
 #include "agent/gateway/vm-paths.h"
 #include "agent/observers.h"
 #include "agent/peer/peer-dial.h"
@@ -193,8 +192,7 @@ fuzz_agent_run_far(void)
     cm_native_run();
     cm_run(gateways_run());
     handover_run();
-    path_checks_run();
-    vm_paths_run();
+    vm_paths_run(connect_count_bound);
 }
 
 /* Runs the part of the agent's main loop that serves guests. */

@@ -193,6 +193,12 @@ handle_vm_routes(void *aux, const struct port_msg_vm_routes *msg)
 }
 
 static void
+handle_vm_disks(void *aux, const struct port_msg_vm_disks *msg)
+{
+    see(msg, sizeof *msg);
+}
+
+static void
 handle_vm_leave(void *aux, const struct port_msg_vm_leave *msg)
 {
     see(msg, sizeof *msg);
@@ -237,6 +243,7 @@ static const struct attach_ops ops = {
     .vm_settings = handle_vm_settings, .vm_leave = handle_vm_leave,
     .roce_link = handle_roce_link, .rate = handle_rate,
     .vm_dhcp = handle_vm_dhcp, .vm_routes = handle_vm_routes,
+    .vm_disks = handle_vm_disks,
     .transport = handle_transport, .vm_stale = handle_word,
     .host_lost = handle_host_lost,
 };

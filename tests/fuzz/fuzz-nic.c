@@ -12,6 +12,7 @@
 
 #include "frontend/vm/net/nic.h"
 #include "verbs/device.h"
+#include "wire/disks.h"
 #include "wire/solicit.h"
 
 static struct nic *nic;
@@ -32,6 +33,22 @@ device_ask_neighbour(struct device *device, const uint8_t gid[16])
     FUZZ_CHECK(n > 4 && !got[0] && !got[1] && !got[2] && got[3] == n - 4);
     FUZZ_CHECK(solicit_decode_answer(&got[4], got[3], target));
     FUZZ_CHECK(!memcmp(target, gid, sizeof target));
+}
+
+/* The same for a question for disks. */
+void
+device_ask_disks(struct device *device, const struct disks_question *question)
+{
+    struct disks_answer answer = { .n_addresses = 1 };
+    uint8_t got[2 * (4 + NIC_MAX_ANSWER)];
+
+    (void) device;
+    memcpy(answer.nqn, question->nqn, sizeof answer.nqn);
+    nic_tell_disks(nic, &answer);
+
+    ssize_t n = recv(qemu, got, sizeof got, MSG_DONTWAIT);
+    FUZZ_CHECK(n > 4 && (got[2] << 8 | got[3]) == n - 4);
+    FUZZ_CHECK(!memcmp(&got[n - sizeof answer], &answer, sizeof answer));
 }
 
 int

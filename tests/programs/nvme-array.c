@@ -15,6 +15,9 @@
  * file at its first command, and answers when nobody has the file's lock.
  * $NVME_ARRAY_ACCEPT_GATE does the same at an I/O queue's request.
  *
+ * While the file $NVME_ARRAY_REVOKED exists, it refuses the host of each
+ * Connect.
+ *
  * A write may ask to be held for some milliseconds.  The array fetches its
  * data then, or as soon as two other writes have changed those blocks.
  *
@@ -41,7 +44,7 @@
 
 enum { MAX_ENTRIES = 128, DISK_SIZE = 512 << 10, MAX_IO = 128 << 10 };
 enum { BLOCK = 512, N_BLOCKS = DISK_SIZE / BLOCK, TICK_MS = 250 };
-enum { WRITE = 1, READ = 2, BAD_QUEUE_SIZE = 4 };
+enum { WRITE = 1, READ = 2, BAD_QUEUE_SIZE = 4, INVALID_HOST = 0x4184 };
 enum { INLINE = 1, KEYED_INVALIDATE = 0x4f };
 
 struct __attribute__((packed)) capsule {
@@ -243,6 +246,7 @@ pass_gate(const char *variable)
 static void *
 serve(void *q_)
 {
+    const char *revoked = getenv("NVME_ARRAY_REVOKED");
     struct queue *q = q_;
     struct ibv_wc wc;
 
@@ -256,6 +260,8 @@ serve(void *q_)
         }
         c->response[0] = 1;     /* The controller's id, or its readiness. */
         c->response[6] = c->id;
+        c->response[7] = n == 1 && revoked && !access(revoked, F_OK)
+                         ? INVALID_HOST << 1 : 0;
         if ((is_io && !move_data(q, c)) || !respond(q, c, flags)) {
             break;
         }

@@ -47,6 +47,7 @@ LAYOUTS = {
                       'bulk_qpn psn _:Q error peer_qpn'),
     'marks': (48, 'channel n_marks marks:1536s'),
     'vm-leave': (49, 'error step image:Q'),
+    'vm-disks': (67, 'is_stopping:Q nqn:224s'),
     'failed': (53, ''),
     'held-stream': (54, 'channel generation lane _'),
     'direct-share': (57, SHARE),

@@ -124,6 +124,15 @@ class Prometheus:
                         else 'stale' if had[n] else '_'
                         for n, one in enumerate(self.minutes))
 
+    def expect_words(self, alert, labels, **annotations):
+        """'alert' fires now, with just these labels and annotations."""
+        series = {name: self.values(name)
+                  for name in set().union(*self.minutes)}
+        promtool(make_test(series, 0, {}) | {'alert_rule_test': [{
+            'alertname': 'Pvrdma' + alert,
+            'eval_time': f'{len(self.minutes) - 1}m', 'exp_alerts': [
+                {'exp_labels': labels, 'exp_annotations': annotations}]}]})
+
     def expect(self, *alerts):
         """Just these have fired since the last call, apart from the severity
         "info"."""

@@ -195,6 +195,14 @@ tests_unit_test_host_verdict_SOURCES = \
 	tests/unit/agent/test-host-verdict.c \
 	vswitchd-plugin/common/host-verdict.c
 
+check_PROGRAMS += tests/unit/test-path-watch
+TESTS += tests/unit/test-path-watch
+tests_unit_test_path_watch_CPPFLAGS = -I$(srcdir)/tests -I$(srcdir)/lib \
+	-I$(srcdir)/vswitchd-plugin
+tests_unit_test_path_watch_LDADD = -lcunit
+tests_unit_test_path_watch_SOURCES = tests/unit/agent/test-path-watch.c \
+	vswitchd-plugin/agent/gateway/path-watch.c
+
 check_PROGRAMS += tests/unit/test-qemu-verdict
 TESTS += tests/unit/test-qemu-verdict
 tests_unit_test_qemu_verdict_CPPFLAGS = -I$(srcdir)/tests \

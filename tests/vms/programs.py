@@ -37,6 +37,11 @@ def device(bed):
         text = guest.port.show()
         want('vm, device version 20' in text and 'problem' not in text, text)
 
+        # The mark by which a guest knows that it may ask for its disks.
+        text = guest.run('tail -c 8 /sys/class/infiniband/*/device/config | '
+                         'head -c 6')
+        want(text.strip() == 'pvrdma', text)
+
 
 @case('rc', 'ibv_rc_pingpong, with and without events')
 def rc(bed):

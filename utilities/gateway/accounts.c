@@ -47,3 +47,26 @@ accounts_close_period(struct gateway_status *status, int64_t now_ms)
     status->counted_ms = now_ms;
     return has_changed;
 }
+
+static struct gateway_ends ends;
+
+void
+accounts_note_end(const uint8_t array[16], enum path_cause cause)
+{
+    for (size_t i = 0; i < GATEWAY_MAX_ENDS; i++) {
+        struct gateway_end *end = &ends.all[i];
+
+        if (!end->serial || !memcmp(end->array, array, sizeof end->array)) {
+            memcpy(end->array, array, sizeof end->array);
+            end->serial = end->serial % UINT32_MAX + 1;
+            end->cause = cause;
+            return;
+        }
+    }
+}
+
+const struct gateway_ends *
+accounts_get_ends(void)
+{
+    return &ends;
+}

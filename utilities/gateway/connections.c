@@ -24,6 +24,10 @@
 /* Pools do not grow into this part of max-pinned, which is for new queues. */
 #define SPARE_DIVISOR 4
 
+/* A guest that leaves a command which the array has had for so long has given
+ * the array up. */
+#define SILENT_S 2
+
 #define MEMLOCK_REMEDY \
     "; raise the agent's limit of locked memory (LimitMEMLOCK=)"
 
@@ -38,6 +42,8 @@ struct connection {
     bool awaits_room;           /* To open its link. */
     bool awaits_host;           /* As in struct queue_facts. */
     bool is_over;               /* For end_those_over(). */
+    bool had_io;                /* An admin queue has had an I/O queue. */
+    enum path_cause cause;      /* Of its end, once that is known. */
     struct gateway_link shown;
     struct gateway_work counted;        /* What its array's account has. */
 };
@@ -110,11 +116,57 @@ count_work(struct connection *c)
     }
 }
 
+static enum path_cause
+find_cause(struct connection *c)
+{
+    const struct queue_facts facts = link_get_facts(&c->link);
+
+    if (facts.refusal || c->cause) {
+        return facts.refusal ? facts.refusal : c->cause;
+    }
+    if (link_has_failed(&c->link) && path_cause_is_fault(c->link.cause)) {
+        return c->link.cause;
+    }
+    return c->shown.oldest_s >= SILENT_S || !facts.is_heard ? PATH_CAUSE_SILENT
+           : c->request.queue || c->had_io ? PATH_CAUSE_DISCONNECTED
+           : PATH_CAUSE_NOT_OFFERED;
+}
+
+/* A controller's other queues follow its first fault, and follow its admin
+ * queue.  Whoever ends them then, they have that cause. */
+static void
+note_end(struct connection *ended)
+{
+    enum path_cause cause = find_cause(ended);
+
+    accounts_note_end(ended->request.array, cause);
+    if (!ended->shown.is_live
+        || (ended->request.queue && !path_cause_is_fault(cause))) {
+        return;
+    }
+    FOR_EACH_CONNECTION (c) {
+        if (!c->cause && c->shown.is_live
+            && c->shown.subsystem == ended->shown.subsystem
+            && gateway_link_is_beside(&c->shown, &ended->shown)) {
+            c->cause = cause;
+        }
+    }
+}
+
+/* Gives 'c' the 'cause' unless it has one.  Returns false, for the steps. */
+static bool
+blame(struct connection *c, enum path_cause cause)
+{
+    c->cause = c->cause ? c->cause : cause;
+    return false;
+}
+
 static void
 end(struct connection *c)
 {
     struct connection *admin = c->request.queue ? find_admin(c) : NULL;
 
+    note_end(c);
     if (admin) {                /* The guest may be ending the whole path. */
         admin->shown.changed_ms = clock_now_ms();
     }
@@ -186,12 +238,12 @@ find_unused(void)
 /* The steps of a connection.  Each returns false if the connection ends. */
 
 static bool
-check_call(const struct connection *c, int result, const char *call)
+check_call(struct connection *c, int result, const char *call)
 {
     if (result) {
         note_failure(&c->request, "%s: %s", call, strerror(errno));
     }
-    return !result;
+    return !result || blame(c, PATH_CAUSE_GATEWAY);
 }
 
 static bool
@@ -203,7 +255,7 @@ resolve_address(struct connection *c)
         || dial_begin(*idp, &c->shown.route, c->request.port,
                       c->traffic_class)) {
         note_failure(&c->request, DIAL_BEGIN_FAILURE, strerror(errno));
-        return false;
+        return blame(c, PATH_CAUSE_GATEWAY);
     }
     return true;
 }
@@ -232,6 +284,9 @@ handle_request(const struct rdma_cm_event *event)
                                    "services an address without protocol=nvme"
                      : !route ? "the VM may not reach it; see pvrdma/trace"
                      : "the VM has 1024 queues; connect with fewer");
+        if (route) {
+            accounts_note_end(request.array, PATH_CAUSE_GATEWAY);
+        }
         reject(event->id, rejection ? rejection : NVME_NO_RESOURCES);
         rdma_destroy_id(event->id);
         return;
@@ -243,6 +298,8 @@ handle_request(const struct rdma_cm_event *event)
     c->traffic_class = event->id->route.num_paths
                        ? event->id->route.path_rec->traffic_class : 0;
     c->is_answered = c->awaits_room = c->awaits_host = c->is_over = false;
+    c->had_io = false;
+    c->cause = PATH_CAUSE_UNKNOWN;
     c->shown = (struct gateway_link) {
         .route = *route, .port = request.port, .queue = request.queue,
         .n_bytes = link_get_size(&request),
@@ -270,7 +327,7 @@ open_link(struct connection *c)
         note_failure(&c->request, "cannot make a queue: %s%s", strerror(error),
                      error == ENOMEM ? MEMLOCK_REMEDY : "");
     }
-    return !error;
+    return !error || blame(c, PATH_CAUSE_GATEWAY);
 }
 
 /* A queue that fits into 'room' waits for the agent to raise this gateway's
@@ -284,7 +341,7 @@ connect_array(struct connection *c)
         note_failure(&c->request, "queue %u exceeds the port's max-pinned; "
                      "raise that, or connect with fewer queues",
                      c->request.queue);
-        return false;
+        return blame(c, PATH_CAUSE_GATEWAY);
     }
     return c->awaits_room
            || (open_link(c)
@@ -321,7 +378,7 @@ pass_rejection(struct connection *c, const struct rdma_cm_event *event)
     rdma_reject(c->link.guest.id, array->private_data,
                 MIN(array->private_data_len, NVME_PRIVATE_SIZE));
     c->is_answered = true;
-    return false;
+    return blame(c, PATH_CAUSE_REJECTED);
 }
 
 static bool
@@ -340,10 +397,10 @@ handle_array_event(struct connection *c, const struct rdma_cm_event *event)
     case RDMA_CM_EVENT_REJECTED:
         return pass_rejection(c, event);
     case RDMA_CM_EVENT_DISCONNECTED:
-        return false;
+        return link_has_failed(&c->link) ? false : blame(c, PATH_CAUSE_ENDED);
     default:
         note_failure(&c->request, "%s", dial_explain(event, text));
-        return false;
+        return blame(c, PATH_CAUSE_SILENT);
     }
 }
 
@@ -421,8 +478,11 @@ read_news(void)
         if (c->shown.subsystem != facts.subsystem) {
             c->shown.subsystem = facts.subsystem;
 
-            /* A handover could take a part of a path for the whole. */
-            if (c->request.queue && !find_admin(c)) {
+            struct connection *admin = c->request.queue ? find_admin(c) : NULL;
+            if (admin) {
+                admin->had_io = true;
+            } else if (c->request.queue) {
+                /* A handover could take a part of a path for the whole. */
                 note_failure(&c->request, "queue %u has its admin queue on "
                              "another gateway, or none; the guest must "
                              "connect the path again", c->request.queue);
@@ -446,14 +506,14 @@ run_hosts(void)
         }
         if (strncmp(nqn, config->nqn, sizeof config->nqn) != 0) {
             next = !next || !strcmp(nqn, status.nqn) ? nqn : next;
-        } else if (config->refusal[0]) {
+            continue;
+        }
+        if (config->refusal[0]) {
             note_failure(&c->request, "%.*s", (int) sizeof config->refusal,
                          config->refusal);
-            c->is_over = true;
-        } else {
-            c->awaits_host = false;
-            link_admit_host(&c->link);
         }
+        c->awaits_host = false;
+        link_judge_host(&c->link, !config->refusal[0]);
     }
     if (next) {
         memcpy(status.nqn, next, sizeof status.nqn);
@@ -584,6 +644,7 @@ connections_configure(const struct gateway_config *config_)
         if (route && c->is_answered) {
             link_set_quiescing(&c->link, route->is_ending);
         } else if (!route || route->is_ending) {
+            blame(c, PATH_CAUSE_DISCONNECTED);
             c->is_over = true;
         }
     }

@@ -19,10 +19,12 @@ static _Atomic uint32_t window = QUEUE_MAX_WINDOW;      /* Of each queue. */
 
 /* The array can fetch nothing after this, however late the main thread is. */
 static void
-fail(struct link *link, const char *what, const char *why)
+fail(struct link *link, enum path_cause cause, const char *what,
+     const char *why)
 {
     if (!link->has_failed) {
         link->has_failed = true;
+        link->cause = cause;
         ibv_modify_qp(link->array.id->qp,
                       &(struct ibv_qp_attr) { .qp_state = IBV_QPS_ERR },
                       IBV_QP_STATE);
@@ -88,7 +90,8 @@ post(void *link_, const struct queue_work *work)
                 : post_send(side, work, &(struct ibv_send_wr) {
                       .wr_id = id, .sg_list = sges, .num_sge = n });
     if (error) {
-        fail(link, "cannot post a request: ", strerror(error));
+        fail(link, PATH_CAUSE_GATEWAY, "cannot post a request: ",
+             strerror(error));
     }
 }
 
@@ -98,15 +101,18 @@ static void
 complete(const struct link_side *side, const struct ibv_wc *wc)
 {
     struct link *link = side->link;
+    enum path_cause cause = side == &link->guest ? PATH_CAUSE_DISCONNECTED
+                                                 : PATH_CAUSE_ENDED;
 
     if (wc->status == IBV_WC_WR_FLUSH_ERR) {
-        fail(link, "", "");
+        fail(link, cause, "", "");
     } else if (wc->status == IBV_WC_RETRY_EXC_ERR && side == &link->array) {
-        fail(link, "the array does not answer; check the array and the "
-             "uplink's network", "");
+        fail(link, PATH_CAUSE_SILENT, "the array does not answer; check the "
+             "array and the uplink's network", "");
     } else if (wc->status) {
-        fail(link, side == &link->guest ? "a request to the guest failed: "
-                                        : "a request to the array failed: ",
+        fail(link, cause,
+             side == &link->guest ? "a request to the guest failed: "
+                                  : "a request to the array failed: ",
              ibv_wc_status_str(wc->status));
     } else {
         /* A WRITE with immediate data takes a receive, and leaves it as it
@@ -116,7 +122,7 @@ complete(const struct link_side *side, const struct ibv_wc *wc)
             wc->opcode == IBV_WC_RECV ? wc->byte_len : 0, clock_now_ns());
 
         if (violation) {
-            fail(link, violation, "");
+            fail(link, PATH_CAUSE_GATEWAY, violation, "");
         }
     }
 }
@@ -135,7 +141,8 @@ drain(const struct link_side *side)
         }
     }
     if (n < 0) {
-        fail(side->link, "cannot poll a completion queue", "");
+        fail(side->link, PATH_CAUSE_GATEWAY, "cannot poll a completion queue",
+             "");
     }
 }
 
@@ -182,7 +189,7 @@ resume(void *link_)
         const char *violation = queue_resume(link->queue, clock_now_ns());
 
         if (violation) {
-            fail(link, violation, "");
+            fail(link, PATH_CAUSE_GATEWAY, violation, "");
         }
         announce(link, &old, false);
     }
@@ -205,7 +212,7 @@ serve(const struct link_side *side)
     bool had_write = queue_has_open_write(link->queue);
     drain(side);
     if (ibv_req_notify_cq(side->cq, 0)) {
-        fail(link, "cannot arm a completion queue", "");
+        fail(link, PATH_CAUSE_GATEWAY, "cannot arm a completion queue", "");
     }
     drain(side);
     announce(link, &old, had_write);
@@ -246,7 +253,7 @@ link_watch(struct link *link)
         violation = watch_queue(link, &due_ns);
     }
     if (violation) {
-        fail(link, violation, "");
+        fail(link, PATH_CAUSE_DISCONNECTED, violation, "");
     }
     link->is_watched = due_ns != 0;
     pthread_mutex_unlock(&link->mutex);
@@ -451,7 +458,7 @@ link_leave_array(struct link *link)
     pthread_mutex_lock(&link->mutex);
     bool is_open = link->queue != NULL;
     if (is_open) {
-        fail(link, "", "");
+        fail(link, PATH_CAUSE_DISCONNECTED, "", "");
     }
     pthread_mutex_unlock(&link->mutex);
     if (is_open) {
@@ -517,12 +524,23 @@ link_get_host(const struct link *link)
 }
 
 void
-link_admit_host(struct link *link)
+link_judge_host(struct link *link, bool is_admitted)
 {
     pthread_mutex_lock(&link->mutex);
-    queue_admit_host(link->queue);
+    queue_judge_host(link->queue, is_admitted);
     pthread_mutex_unlock(&link->mutex);
     resume(link);
+}
+
+/* Returns zeros unless 'link' is open. */
+struct queue_facts
+link_get_facts(struct link *link)
+{
+    pthread_mutex_lock(&link->mutex);
+    const struct queue_facts facts = link->queue ? queue_get_facts(link->queue)
+                                                 : (struct queue_facts) {};
+    pthread_mutex_unlock(&link->mutex);
+    return facts;
 }
 
 /* Returns false unless the facts may have changed since the last call. */
@@ -539,7 +557,7 @@ link_take_facts(struct link *link, struct queue_facts *facts)
     return true;
 }
 
-/* If so, 'failure' does not change any more. */
+/* If so, 'failure' and 'cause' do not change any more. */
 bool
 link_has_failed(struct link *link)
 {

@@ -44,6 +44,7 @@ struct link {
     bool has_failed;            /* It has left the array, and posts nothing. */
     bool is_quiescing;          /* As its queue. */
     char failure[LINK_FAILURE_SIZE];    /* Empty after a plain disconnect. */
+    enum path_cause cause;      /* Of 'has_failed'. */
 
     /* Written under 'mutex'.  Without it they are hints, which an eventfd
      * follows. */
@@ -68,7 +69,8 @@ bool link_has_failed(struct link *);
 void link_leave_array(struct link *);
 void link_set_quiescing(struct link *, bool is_quiescing);
 const char *link_get_host(const struct link *);
-void link_admit_host(struct link *);
+void link_judge_host(struct link *, bool is_admitted);
+struct queue_facts link_get_facts(struct link *);
 uint64_t link_get_oldest_ns(struct link *);
 void link_get_work(struct link *, struct gateway_work *);
 bool link_has_open_write(struct link *);

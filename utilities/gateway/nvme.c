@@ -23,15 +23,19 @@ enum { GROUP_ID = 0, GROUP_N_IDS = 4, GROUP_STATE = 16, GROUP_SIZE = 32 };
 enum { CONNECT_SUBSYSTEM = 256, CONNECT_HOST = 512, NQN_SIZE = 256 };
 enum { CONNECT_SIZE = 1024, NQN_MAX_LENGTH = 223 };
 enum { REJECTION_STATUS = 2 };
-enum { RESPONSE_ID = 12, RESPONSE_STATUS = 14 };
+enum { RESPONSE_RESULT = 0, RESPONSE_ID = 12, RESPONSE_STATUS = 14 };
 enum { IDENTITY_MDTS = 77, IDENTITY_IOCCSZ = 1792, IDENTITY_MSDBD = 1803 };
 
 /* Values. */
 enum { OPCODE_IDENTIFY = 6, OPCODE_FABRICS = 0x7f, FCTYPE_CONNECT = 1 };
+enum { FCTYPE_AUTH_SEND = 5, FCTYPE_AUTH_RECEIVE = 6 };
 enum { OPCODE_GET_LOG = 2, OPCODE_EVENT = 0x0c, OPCODE_KEEP_ALIVE = 0x18 };
 enum { LOG_ANA = 0x0c, LOG_ONLY_GROUPS = 1 };
 enum { STATE_OPTIMIZED = 1, STATE_NON_OPTIMIZED = 2, STATE_MASK = 0xf };
 enum { STATUS_ANA_FIRST = 0x301, STATUS_ANA_LAST = 0x303 };
+enum { STATUS_INVALID_PARAMETERS = 0x182, STATUS_INVALID_HOST = 0x184 };
+enum { STATUS_NEEDS_AUTH = 0x191, STATUS_DO_NOT_RETRY = 0x4000 };
+enum { RESULT_NEEDS_AUTH = 3 << 17 };
 enum { TYPE_INLINE = 1, TYPE_KEYED = 0x40, TYPE_INVALIDATE = 0x4f };
 enum { WAY_TO_ARRAY = 1, WAY_TO_GUEST = 2, WAY_MASK = 3 };
 enum { FUSE_FIRST = 1, FUSE_SECOND = 2, FUSE_MASK = 3 };
@@ -106,6 +110,10 @@ nvme_decode_command(const uint8_t capsule[NVME_COMMAND_SIZE], bool is_admin,
         .ends_pair = (capsule[COMMAND_FLAGS] & FUSE_MASK) == FUSE_SECOND,
         .connects = opcode == OPCODE_FABRICS
                     && capsule[COMMAND_FCTYPE] == FCTYPE_CONNECT,
+        .authenticates = opcode == OPCODE_FABRICS
+                         && (capsule[COMMAND_FCTYPE] == FCTYPE_AUTH_SEND
+                             || capsule[COMMAND_FCTYPE]
+                                == FCTYPE_AUTH_RECEIVE),
         .identifies = is_admin && opcode == OPCODE_IDENTIFY
                       && capsule[COMMAND_CNS] == CNS_CONTROLLER,
         .reads_ana = is_admin && opcode == OPCODE_GET_LOG
@@ -170,6 +178,37 @@ nvme_response_is_ana(const uint8_t response[NVME_RESPONSE_SIZE])
 {
     return get_status(response) >= STATUS_ANA_FIRST
            && get_status(response) <= STATUS_ANA_LAST;
+}
+
+/* Returns what keeps a queue from use after that 'response' to Connect, or
+ * PATH_CAUSE_UNKNOWN if nothing does.  An I/O queue need not send a command
+ * after its authentication, so the outcome of that cannot be told. */
+enum path_cause
+nvme_judge_connect(const uint8_t response[NVME_RESPONSE_SIZE], bool is_admin)
+{
+    switch (get_status(response)) {
+    case 0:
+        return is_admin
+               && get_le(response + RESPONSE_RESULT, 4) & RESULT_NEEDS_AUTH
+               ? PATH_CAUSE_KEY : PATH_CAUSE_UNKNOWN;
+    case STATUS_INVALID_PARAMETERS:     /* As for an unknown subsystem. */
+    case STATUS_INVALID_HOST:
+        return PATH_CAUSE_DENIED;
+    case STATUS_NEEDS_AUTH:
+        return PATH_CAUSE_KEY;
+    default:
+        return PATH_CAUSE_REJECTED;
+    }
+}
+
+/* Writes an array's response to the Connect 'id' of a host that it refuses. */
+void
+nvme_encode_refusal(uint16_t id, uint8_t response[NVME_RESPONSE_SIZE])
+{
+    memset(response, 0, NVME_RESPONSE_SIZE);
+    put_le(response + RESPONSE_ID, 2, id);
+    put_le(response + RESPONSE_STATUS, 2,
+           (STATUS_INVALID_HOST | STATUS_DO_NOT_RETRY) << 1);
 }
 
 /* Returns the enum gateway_ana of the 'log' that 'command' has read, which is

@@ -16,6 +16,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
+#include "wire/path-cause.h"
+
 #define NVME_COMMAND_SIZE 64
 #define NVME_RESPONSE_SIZE 16
 #define NVME_PRIVATE_SIZE 32    /* Of rdma_cm's request and reply. */
@@ -49,6 +51,7 @@ struct nvme_command {
     bool starts_pair;           /* The first of two fused commands. */
     bool ends_pair;             /* The second. */
     bool connects;              /* Connect, whose data name a subsystem. */
+    bool authenticates;         /* Authentication Send or Receive. */
     bool identifies;            /* Identify Controller. */
     bool reads_ana;             /* Get Log Page for ANA. */
     bool keeps_alive;           /* Keep Alive. */
@@ -74,6 +77,9 @@ void nvme_set_buffer(uint8_t capsule[NVME_COMMAND_SIZE], uint64_t address,
 uint16_t nvme_response_id(const uint8_t response[NVME_RESPONSE_SIZE]);
 bool nvme_response_is_success(const uint8_t response[NVME_RESPONSE_SIZE]);
 bool nvme_response_is_ana(const uint8_t response[NVME_RESPONSE_SIZE]);
+enum path_cause nvme_judge_connect(const uint8_t response[NVME_RESPONSE_SIZE],
+                                   bool is_admin);
+void nvme_encode_refusal(uint16_t id, uint8_t response[NVME_RESPONSE_SIZE]);
 uint32_t nvme_judge_ana(const uint8_t command[NVME_COMMAND_SIZE],
                         const uint8_t *log, size_t size);
 void nvme_limit_controller(uint8_t *identity, size_t size);

@@ -15,6 +15,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include "gateway/accounts.h"
 #include "gateway/connections.h"
 #include "pvrdma-commit.h"
 #include "tool/tool.h"
@@ -27,6 +28,7 @@ enum { AGENT, LISTENER, CONNECTIONS, N_FDS = CONNECTIONS + CONNECTIONS_N_FDS };
 
 static struct pollfd fds[N_FDS];
 static uid_t agent_uid;
+static bool takes_ends;         /* The present agent has said so. */
 
 static void
 set_agent(int fd)
@@ -35,6 +37,7 @@ set_agent(int fd)
         close(fds[AGENT].fd);
     }
     fds[AGENT].fd = fd;
+    takes_ends = false;
 }
 
 static void
@@ -66,6 +69,7 @@ read_agent(void)
         }
         if (received.version == GATEWAY_MSG_VERSION
             && size == (int64_t) gateway_config_size(&received)) {
+            takes_ends = received.takes_ends;
             connections_configure(memcpy(&config, &received, size));
         } else {
             set_agent(-1);
@@ -87,6 +91,19 @@ await_news(int timeout_ms)
     }
 }
 
+static bool
+send_status(const struct gateway_status *status)
+{
+    struct iovec parts[] = {
+        { (void *) status, gateway_status_size(status) },
+        { (void *) accounts_get_ends(), sizeof(struct gateway_ends) },
+    };
+    const struct msghdr msg = { .msg_iov = parts,
+                                .msg_iovlen = takes_ends ? 2 : 1 };
+
+    return sendmsg(fds[AGENT].fd, &msg, MSG_NOSIGNAL) > 0;
+}
+
 static void
 serve(void)
 {
@@ -100,10 +117,7 @@ serve(void)
         int timeout_ms = connections_run();
         const struct gateway_status *status = connections_get_status();
         if (fds[AGENT].fd >= 0) {
-            bool is_sent = send(fds[AGENT].fd, status,
-                                gateway_status_size(status), MSG_NOSIGNAL) > 0;
-
-            fds[AGENT].events = is_sent ? POLLIN : POLLIN | POLLOUT;
+            fds[AGENT].events = POLLIN | (send_status(status) ? 0 : POLLOUT);
         } else if (!status->n_links) {
             return;
         }

@@ -74,6 +74,7 @@ struct queue {
     bool is_probing;            /* That probe has not completed. */
 
     char host[GATEWAY_NQN_SIZE];        /* Of Connect; empty before that. */
+    bool is_host_refused;
     struct queue_facts facts;
     struct gateway_work work;
 };
@@ -401,6 +402,15 @@ take_host(struct queue *q, const struct io *io)
     return host && !strncmp(host, q->host, sizeof q->host);
 }
 
+static void
+refuse_connect(struct queue *q, struct io *io)
+{
+    nvme_encode_refusal(io->command.id, io->response);
+    list_remove(&io->id_node);
+    q->n_unanswered--;
+    respond(q, io);
+}
+
 /* Goes on with the commands that have waited for pages, the window, the lease
  * or the agent.  Returns as queue_complete(). */
 const char *
@@ -425,7 +435,10 @@ queue_resume(struct queue *q, uint64_t now_ns)
         if (q->facts.awaits_host) {
             break;
         }
-        if (!q->is_quiescing || io->command.keeps_alive) {
+        if (io->command.connects && q->is_host_refused) {
+            list_remove(&io->node);
+            refuse_connect(q, io);
+        } else if (!q->is_quiescing || io->command.keeps_alive) {
             list_remove(&io->node);
             pass(q, io);
         }
@@ -470,6 +483,14 @@ respond_if_due(struct queue *q, struct io *io)
     if (!q->config.is_admin) {
         q->facts.ana = nvme_response_is_ana(io->response) ? GATEWAY_ANA_SOME
                                                           : GATEWAY_ANA_UNTOLD;
+    }
+    q->facts.is_heard = true;
+    if (io->command.connects) {
+        q->facts.refusal = nvme_judge_connect(io->response,
+                                              q->config.is_admin);
+    } else if (q->facts.refusal == PATH_CAUSE_KEY && !io->command.authenticates
+               && nvme_response_is_success(io->response)) {
+        q->facts.refusal = PATH_CAUSE_UNKNOWN;
     }
     if (io->command.to_guest && nvme_response_is_success(io->response)) {
         if (io->command.identifies) {
@@ -535,7 +556,8 @@ finish(struct queue *q, struct io *io)
         count(q, io);
     }
     q->facts.is_live = q->facts.is_live
-                       || nvme_response_is_success(io->response);
+                       || (nvme_response_is_success(io->response)
+                           && !q->facts.refusal);
     note_answer(q, io);
     release_pages(q, io);
     list_push_back(&q->idle, &io->node);
@@ -616,11 +638,15 @@ queue_get_host(const struct queue *q)
     return q->host;
 }
 
-/* Lets queue_resume() pass Connect. */
+/* Lets queue_resume() pass Connect, or refuse it. */
 void
-queue_admit_host(struct queue *q)
+queue_judge_host(struct queue *q, bool is_admitted)
 {
     q->facts.awaits_host = false;
+    q->is_host_refused = !is_admitted;
+    if (!is_admitted) {
+        q->facts.refusal = PATH_CAUSE_NQN_TAKEN;
+    }
 }
 
 /* Returns for how long the array has had its oldest open command. */

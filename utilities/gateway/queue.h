@@ -28,7 +28,9 @@
  * posted.  So no request may wait long behind others.  The QP has at most a
  * *window* of payload to move, and a larger payload goes in pieces.
  *
- * Connect waits until the agent has admitted its host NQN.  A queue has one.
+ * Connect waits until the agent has judged its host NQN.  A queue has one.
+ * The queue itself answers a Connect that the agent refuses, since Linux does
+ * not notice a disconnect at that stage, and would wait for a minute.
  *
  * A capsule is copied out of its receive, which is posted again at once.  So a
  * deep queue needs no more than QUEUE_RECEIVES().  In a longer burst the
@@ -114,11 +116,14 @@ struct queue_config {
 /* What the agent is to know. */
 struct queue_facts {
     uint64_t subsystem;         /* nvme_hash_subsystem() of Connect, or 0. */
-    bool awaits_host;           /* For queue_admit_host(). */
+    bool awaits_host;           /* For queue_judge_host(). */
+    enum path_cause refusal;    /* Of Connect, or PATH_CAUSE_UNKNOWN. */
+    bool is_heard;              /* The array has answered a command. */
     uint32_t ana;               /* As in struct gateway_link. */
 
-    /* The guest's QP has acknowledged a response of success.  The first
-     * command is Connect, and the guest uses no path before that response. */
+    /* The guest's QP has acknowledged a response of success, and there is
+     * no 'refusal'.  The first command is Connect, and the guest uses no path
+     * before that response. */
     bool is_live;
 };
 
@@ -133,7 +138,7 @@ const char *queue_watch(struct queue *, uint64_t now_ns, uint64_t *due_nsp);
 void queue_set_quiescing(struct queue *, bool is_quiescing);
 
 const char *queue_get_host(const struct queue *);
-void queue_admit_host(struct queue *);
+void queue_judge_host(struct queue *, bool is_admitted);
 uint64_t queue_get_oldest_ns(const struct queue *, uint64_t now_ns);
 struct gateway_work queue_get_work(const struct queue *);
 bool queue_has_open_write(const struct queue *);

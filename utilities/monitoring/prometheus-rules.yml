@@ -149,7 +149,10 @@ groups:
     annotations:
       summary: A VM has lost its last path to an array.
       description: >-
-        "pvrdma-ctl doctor PORT" on its host has the addresses and the cause.
+        Port {{ $labels.port }} has lost
+        {{- range printf "pvrdma_nvme_path_lost{port=%q}" $labels.port | query | sortByLabel "array" }}
+        {{ .Labels.array }} ({{ .Labels.cause }}){{ end }}.
+        "pvrdma-ctl status" has the remedy.
   - alert: PvrdmaPathLost
     expr: max without (instance) (pvrdma_nvme_path_up) == 0
     for: 5m
@@ -157,7 +160,10 @@ groups:
     annotations:
       summary: A VM has lost a path to an array.
       description: >-
-        "pvrdma-ctl doctor PORT" on its host has the cause.
+        Port {{ $labels.port }} has lost {{ $labels.array }}
+        {{- range printf "pvrdma_nvme_path_lost{port=%q,array=%q}" $labels.port $labels.array | query }}
+        ({{ .Labels.cause }}){{ end }}.
+        "pvrdma-ctl status" has the remedy.
   - alert: PvrdmaArraySlow
     expr: pvrdma_nvme_oldest_command_seconds > 5
     labels: {severity: warning}

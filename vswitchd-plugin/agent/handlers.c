@@ -23,6 +23,7 @@
 #include "agent/connect/far-move.h"
 #include "agent/connect/hca-relay.h"
 #include "agent/connect/marks.h"
+#include "agent/gateway/vm-arrays.h"
 #include "agent/port/counters-page.h"
 #include "agent/port/outdated.h"
 #include "agent/port/pins.h"
@@ -640,6 +641,7 @@ static const struct handler {
     { PORT_MSG_ROCE_TAP, roce_channel_handle_tap },
     { PORT_MSG_VM_STATE, stuck_vms_handle_state },
     { PORT_MSG_VM_STALE, vm_session_handle_stale },
+    { PORT_MSG_VM_DISKS, vm_arrays_handle_question },
     { PORT_MSG_NEIGHBOUR, neighbour_handle },
     { PORT_MSG_VM_LEAVE, connect_handle_vm_leave },
 };

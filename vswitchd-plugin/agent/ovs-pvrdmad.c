@@ -39,7 +39,6 @@
 #include "agent/far.h"
 #include "agent/gateway/gateways.h"
 #include "agent/gateway/handover.h"
-#include "agent/gateway/path-checks.h"
 #include "agent/gateway/vm-paths.h"
 #include "agent/observers.h"
 #include "agent/peer/ipsec.h"
@@ -482,8 +481,7 @@ run_once(struct ovs_view *view, struct host_config *hc)
     cm_native_run();
     cm_run(gateways_run());
     handover_run();
-    path_checks_run();
-    vm_paths_run();
+    vm_paths_run(connect_count_bound);
     channel_stream_run();
     registry_run();
     events_run();
@@ -517,7 +515,6 @@ wait_once(const struct agent_exit *exit, struct ovs_view *view,
     gateways_wait();
     cm_wait();
     handover_wait();
-    path_checks_wait();
     vm_paths_wait();
     channel_stream_wait();
     registry_wait();

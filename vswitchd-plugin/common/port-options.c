@@ -322,6 +322,7 @@ parse_host_nqn(const struct port_option *option OVS_UNUSED, const char *value,
         ok = !strncasecmp(s, "nqn.", 4) && strlen(s) <= NQN_MAX_LENGTH
              && ++n <= PORT_OPTIONS_MAX_NQNS;
         nqn_put(&list, s);
+        o->first_host_nqn = o->first_host_nqn ? o->first_host_nqn : xstrdup(s);
     }
     free(copy);
     o->host_nqns = ds_steal_cstr(&list);
@@ -631,6 +632,7 @@ port_options_uninit(struct port_options *o)
 {
     free(o->companion);
     free(o->host_nqns);
+    free(o->first_host_nqn);
     free(o->direct_group);
     free(o->socket_owner);
     memset(o, 0, sizeof *o);

@@ -78,6 +78,7 @@ struct port_options {
     int dhcp_prefix;            /* Its prefix length; -1: not given. */
 
     char *host_nqns;            /* A list of common/nqn.h, or NULL. */
+    char *first_host_nqn;       /* Its first item as it was typed. */
     bool fail_fast;             /* Retry budgets run while TCP is silent. */
 
     /* Trust. */

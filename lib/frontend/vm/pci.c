@@ -15,10 +15,26 @@
 #include "frontend/vm/migration/stale-guest.h"
 #include "frontend/vm/vm-private.h"
 #include "verbs/srq.h"
+#include "wire/disks.h"
 
 #define MSIX_BAR_SIZE 0x4000
 
 /* Configuration space. */
+
+/* The mark of wire/disks.h is not stored, so no saved state has it. */
+static void
+read_config(const struct vm_device *dev, const struct vfu_access *access,
+            uint8_t *data)
+{
+    static const uint8_t mark[DISKS_MAGIC_SIZE] = DISKS_MAGIC;
+    uint8_t config[sizeof dev->pci_config];
+
+    memcpy(config, dev->pci_config, sizeof config);
+    if (dev->nic) {
+        memcpy(&config[DISKS_CONFIG_OFFSET], mark, sizeof mark);
+    }
+    memcpy(data, &config[access->offset], access->count);
+}
 
 static void
 write_config(struct vm_device *dev, const struct vfu_access *access,
@@ -91,6 +107,7 @@ activate(struct vm_device *dev)
 
     int error = interrupt_activate(dev);
     dev->active = !error;
+    vm_port_report(dev);
     return error ? refuse_start(dev, error, "an event ring has a wrong size "
                                 "or is outside the guest's RAM") : 0;
 }
@@ -219,7 +236,7 @@ pci_read(void *dev_, const struct vfu_access *access, uint8_t *data)
 
     memset(data, 0, access->count);
     if (access->region == VFIO_PCI_CONFIG_REGION_INDEX) {
-        memcpy(data, dev->pci_config + access->offset, access->count);
+        read_config(dev, access, data);
     } else if (access->region == ABI_BAR_REGS && access->count == 4) {
         uint32_t value = read_register(dev, access->offset);
 

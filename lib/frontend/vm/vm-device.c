@@ -71,6 +71,18 @@ handle_neighbour(void *dev_, const uint8_t gid[16], const uint8_t mac[6])
 }
 
 static void
+handle_disks(void *dev_, const struct disks_answer *answer)
+{
+    struct vm_device *dev = dev_;
+
+    pthread_mutex_lock(&dev->misc_lock);
+    if (dev->nic) {
+        nic_tell_disks(dev->nic, answer);
+    }
+    pthread_mutex_unlock(&dev->misc_lock);
+}
+
+static void
 handle_hca_problem(void *dev_, const char *text)
 {
     struct vm_device *dev = dev_;
@@ -130,6 +142,7 @@ static const struct device_ops core_ops = {
     .cm = gsi_handle_message,
     .cm_again = gsi_handle_again,
     .neighbour = handle_neighbour,
+    .disks = handle_disks,
     .hca_problem = handle_hca_problem,
     .settings = handle_settings,
     .port_changed = handle_port_change,

@@ -188,7 +188,10 @@ def test_lost():
         # A guest that gives up on a silent array does not ask again.
         guest.run(CONNECT)
         wait_paths(guest, 1)
+        guest.run('start op=read size=4096')
         with stopped(array.process.pid):
+            wait_for('a slow command', lambda: max(find(
+                'h1', 'nvme_oldest_command_seconds')) >= 2, pause_s=0.5)
             guest.run('disconnect')
             wait_paths(guest, 0)
 
@@ -203,6 +206,12 @@ def test_lost():
                     'lost, and no other', '0 of 1 live')
         server.scrape(3)
         server.expect('ArrayLost')
+        server.expect_words(
+            'ArrayLost', {'port': guest.port, 'switch': 'dvs0',
+                          'severity': 'critical'},
+            summary='A VM has lost its last path to an array.',
+            description=f'Port {guest.port} has lost {ARRAY} (ended). '
+                        '"pvrdma-ctl status" has the remedy.')
 
         # The guest has given up.  The loss outlasts the agent, and a move.
         ctl('--wait=hosts sync')

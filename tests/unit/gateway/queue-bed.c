@@ -233,6 +233,7 @@ bed_run_guest(void)
         }
     } else if (work->step == QUEUE_RESPOND) {
         FUZZ_CHECK(!memcmp(work->message + 12, &work->command->id, 2));
+        memcpy(&bed.status, work->message + 14, sizeof bed.status);
         bed.n_responses++;
     }
     bed.proven_ns = posted_ns;
@@ -266,6 +267,7 @@ bed_reply_raw(uint16_t id, uint16_t status, uint32_t size)
         }
     }
     if (work) {
+        memcpy(work->message, &bed.result, sizeof bed.result);
         memcpy(work->message + 12, &id, 2);
         memcpy(work->message + 14, &status, 2);
         complete(work, size);
@@ -314,8 +316,8 @@ run_agent(void)
                   && queue_get_facts(bed.queue).awaits_host;
 
     if (admits) {
-        bed.has_admitted = true;
-        queue_admit_host(bed.queue);
+        bed.has_admitted = !bed.is_agent_refusing;
+        queue_judge_host(bed.queue, bed.has_admitted);
         bed.violation = queue_resume(bed.queue, bed.now_ns);
     }
     return admits;

@@ -36,6 +36,7 @@ extern struct bed {
     struct queue *queue;
     struct pool pool;           /* Starts with one segment. */
     bool is_agent_late;         /* It admits no host NQN for now. */
+    bool is_agent_refusing;     /* It refuses the host NQN instead. */
     bool has_admitted;
     bool other_host;            /* The guest names a second host NQN. */
     bool is_woken;              /* The pool has asked for queue_resume(). */
@@ -51,6 +52,8 @@ extern struct bed {
                                  */
     unsigned int n_sent, n_passed, n_stored, n_responses;
     uint32_t n_posted_bytes;    /* In 'to_guest'. */
+    uint16_t status;            /* Of the last response to the guest. */
+    uint32_t result;            /* Of the array's next replies. */
     uint32_t passed_size;       /* Of the last capsule. */
     struct bed_held held[BED_DEPTH];
     unsigned int n_held;

@@ -288,6 +288,49 @@ test_gateway_passes_only_an_admitted_host(void)
 }
 
 static void
+test_gateway_tells_why_connect_fails(void)
+{
+    const uint8_t connect = 1, authenticate = 6, get_property = 4;
+    const struct {
+        uint16_t status;
+        enum path_cause cause;
+    } answers[] = { { 0x4182, PATH_CAUSE_DENIED },
+                    { 0x4184, PATH_CAUSE_DENIED }, { 0x191, PATH_CAUSE_KEY },
+                    { 0x181, PATH_CAUSE_REJECTED },
+                    { 0, PATH_CAUSE_UNKNOWN } };
+
+    for (size_t i = 0; i < sizeof answers / sizeof *answers; i++) {
+        bed_start();
+        send_keyed(FABRICS, connect, 1024);
+        reply(0, answers[i].status << 1, false);
+        CU_ASSERT_EQUAL(facts().refusal, answers[i].cause);
+        CU_ASSERT_EQUAL(facts().is_live, !answers[i].status);
+    }
+
+    /* The gateway answers for an NQN that is another's, however often. */
+    bed_start();
+    bed.is_agent_refusing = true;
+    for (unsigned int i = 1; i <= 3 * BED_DEPTH; i++) {
+        send_keyed(FABRICS, connect, 1024);
+        CU_ASSERT(bed.n_responses == i && bed.status == 0x4184 << 1);
+    }
+    CU_ASSERT(!bed.n_passed && !bed.violation && !facts().is_live);
+    CU_ASSERT_EQUAL(facts().refusal, PATH_CAUSE_NQN_TAKEN);
+
+    /* An admin queue is of no use until the guest has authenticated. */
+    bed_start();
+    bed.result = 1 << 17;
+    send_keyed(FABRICS, connect, 1024);
+    reply(0, 0, false);
+    send_keyed(FABRICS, authenticate, 1024);
+    reply(0, 0, true);
+    CU_ASSERT(facts().refusal == PATH_CAUSE_KEY && !facts().is_live);
+    send_keyed(FABRICS, get_property, 0);
+    reply(0, 0, false);
+    CU_ASSERT(!facts().refusal && facts().is_live);
+}
+
+static void
 test_gateway_passes_no_late_write(void)
 {
     const uint8_t write[64] = { WRITE, [39] = INLINE };
@@ -519,6 +562,7 @@ main(void)
         { "large commands", test_gateway_does_not_starve_large_commands },
         { "segments", test_gateway_uses_a_new_segment },
         { "subsystems", test_gateway_tells_its_subsystem },
+        { "why Connect fails", test_gateway_tells_why_connect_fails },
         { "only an admitted host",
           test_gateway_passes_only_an_admitted_host },
         { "no late write", test_gateway_passes_no_late_write },

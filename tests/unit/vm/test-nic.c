@@ -15,6 +15,7 @@
 #include "frontend/vm/net/nic.h"
 #include "support/cunit-run.h"
 #include "verbs/device.h"
+#include "wire/disks.h"
 #include "wire/solicit.h"
 
 #define GUEST_MAC 0x52, 0x54, 0, 0, 0, 1
@@ -58,6 +59,17 @@ device_ask_neighbour(struct device *device, const uint8_t gid[16])
     (void) device;
     n_asked++;
     memcpy(asked, gid, sizeof asked);
+}
+
+/* An agent that repeats the NQN, and names one address. */
+void
+device_ask_disks(struct device *device, const struct disks_question *question)
+{
+    struct disks_answer answer = { .n_addresses = 1, .addresses[0][15] = 7 };
+
+    (void) device;
+    memcpy(answer.nqn, question->nqn, sizeof answer.nqn);
+    nic_tell_disks(nic, &answer);
 }
 
 static void
@@ -122,10 +134,10 @@ send_frame(const uint8_t *frame, size_t size, size_t step)
 static bool
 receives(const uint8_t *frame, size_t size)
 {
-    uint8_t got[4 + SOLICIT_MAX_ANSWER];
+    uint8_t got[4 + NIC_MAX_ANSWER];
 
     return recv(qemu, got, 4 + size, MSG_DONTWAIT) == (ssize_t) (4 + size)
-           && !got[0] && !got[1] && !got[2] && got[3] == size
+           && !got[0] && !got[1] && got[2] * 256U + got[3] == size
            && !memcmp(&got[4], frame, size);
 }
 
@@ -156,6 +168,25 @@ test_nic_answers(void)
         nic_answer(nic, peer_ip4, peer_mac);
         CU_ASSERT(receives(arp_reply, sizeof arp_reply));
     }
+}
+
+static void
+test_nic_disks(void)
+{
+    enum { AT_VERSION = 21, AT_N = 22, AT_NQN = 30, AT_ADDRESSES = 254 };
+    uint8_t frame[1278] = { 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 2, 0, 0, 0, 0,
+                            0, 0x88, 0xb5, 'p', 'v', 'r', 'd', 'm', 'a', 0, 2,
+                            [AT_NQN] = 'n' };
+
+    send_frame(frame, AT_ADDRESSES, 100);
+    frame[AT_VERSION] = 1;
+    send_frame(frame, AT_ADDRESSES - 1, 100);
+    CU_ASSERT(is_silent());
+
+    send_frame(frame, AT_ADDRESSES, 100);
+    frame[AT_N] = 1;
+    frame[AT_ADDRESSES + 15] = 7;
+    CU_ASSERT(receives(frame, sizeof frame));
 }
 
 static void
@@ -335,6 +366,7 @@ main(void)
     CU_pSuite suite = CU_add_suite_with_setup_and_teardown("nic", NULL, NULL,
                                                            set_up, tear_down);
     CU_ADD_TEST(suite, test_nic_answers);
+    CU_ADD_TEST(suite, test_nic_disks);
     CU_ADD_TEST(suite, test_nic_skips_other_frames);
     CU_ADD_TEST(suite, test_nic_tells_vlans);
     CU_ADD_TEST(suite, test_nic_ends);

@@ -86,6 +86,7 @@ static const struct rule {
     { PORT_MSG_VM_STALE, { 24, 24 }, { 0, 0 }, { false, false } },
     { PORT_MSG_VM_DETAIL, { 0, 528 }, { 0, 0 }, { false, false } },
     { PORT_MSG_VM_DHCP, { 0, 24 }, { 0, 0 }, { false, false } },
+    { PORT_MSG_VM_DISKS, { 248, 1272 }, { 0, 0 }, { false, false } },
     { PORT_MSG_VM_ROUTES, { 0, 128 }, { 0, 0 }, { false, false } },
     { PORT_MSG_VM_PORT, { 0, 32 }, { 0, 0 }, { false, false } },
     { PORT_MSG_VM_SETTINGS, { 0, 24 }, { 0, 0 }, { false, false } },

@@ -285,9 +285,7 @@ doctor_check_definitions(struct doctor *doctor, const char *server)
     ovsdb_idl_set_leader_only(idl, false);
     hostnames_pre(idl);
     outcome_pre(&r.ctx);
-    if (!doctor->summarize) {
-        pvctl_pre(&r.ctx, &pvrec_table_port_gid, &pvrec_table_native_endpoint);
-    }
+    pvctl_pre(&r.ctx, &pvrec_table_port_gid, &pvrec_table_native_endpoint);
     for (ovsdb_idl_run(idl);
          !ovsdb_idl_has_ever_connected(idl) && ovsdb_idl_is_alive(idl)
          && time_msec() < deadline; ovsdb_idl_run(idl)) {

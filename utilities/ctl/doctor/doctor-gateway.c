@@ -10,6 +10,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/path-causes.h"
 #include "ctl/base/probe.h"
 #include "ctl/doctor/doctor.h"
 #include "openvswitch/json.h"
@@ -65,18 +66,22 @@ check_arrays(struct doctor *doctor, const char *name,
 }
 
 static void
-check_paths(struct doctor *doctor, const char *name, const struct json *paths)
+check_paths(struct doctor *doctor, const char *name, const struct json *port)
 {
+    const struct json *causes = probe_get(port, "lost_causes", JSON_OBJECT);
+    const struct json *paths = probe_get(port, "paths", JSON_OBJECT);
     const struct shash_node **nodes = shash_sort(json_object(paths));
 
     for (size_t i = 0; i < shash_count(json_object(paths)); i++) {
         const char *array = nodes[i]->name;
 
         if (strcmp(probe_get_string(paths, array), "live") != 0) {
-            doctor_report(doctor, DOCTOR_FAIL, "gateway", "mend the array or "
-                          "the way there; after ten minutes the guest must "
-                          "also connect again", "%s has lost its path to the "
-                          "array %s", name, array);
+            const struct path_cause_words *cause = &path_causes[
+                path_cause_from_string(probe_get_string(causes, array))];
+
+            doctor_report(doctor, DOCTOR_FAIL, "gateway", cause->remedy,
+                          "%s has lost its path to the array %s: %s", name,
+                          array, cause->text);
         } else {
             doctor_report(doctor, DOCTOR_OK, "gateway", NULL,
                           "%s has a live path to the array %s", name, array);
@@ -101,7 +106,7 @@ doctor_check_gateways(struct doctor *doctor, const char *name,
         check_arrays(doctor, name, json_object(arrays));
     }
     if (probe_get(port, "paths", JSON_OBJECT)) {
-        check_paths(doctor, name, probe_get(port, "paths", JSON_OBJECT));
+        check_paths(doctor, name, port);
     }
     if (probe_get_string(port, "handover")[0]) {
         doctor_report(doctor, DOCTOR_WARN, "gateway", NULL,

@@ -12,6 +12,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "common/path-causes.h"
 #include "ctl/base/probe.h"
 #include "ctl/base/pvctl-options.h"
 #include "db-ctl-base.h"
@@ -83,6 +84,24 @@ report_trace(struct doctor *doctor, const struct json *trace)
     }
 }
 
+/* An array that takes connections may still refuse the guest its disk. */
+static void
+report_loss(struct doctor *doctor, const struct json *trace)
+{
+    const char *name = probe_get_string(trace, "lost_cause");
+
+    if (name[0]) {
+        const struct path_cause_words *cause
+            = &path_causes[path_cause_from_string(name)];
+
+        doctor_report(doctor, DOCTOR_FAIL, "path",
+                      doctor->failed ? NULL : cause->remedy,
+                      "%s has lost its path to %s: %s",
+                      probe_get_string(trace, "port"),
+                      probe_get_string(trace, "lost_array"), cause->text);
+    }
+}
+
 static void
 ping(struct doctor *doctor, void *words_)
 {
@@ -105,6 +124,7 @@ ping(struct doctor *doctor, void *words_)
                       probe_strerror(&trace));
     } else {
         report_trace(doctor, trace.result);
+        report_loss(doctor, trace.result);
     }
     probe_uninit(&trace);
     free(params);

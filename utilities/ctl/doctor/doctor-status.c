@@ -12,14 +12,17 @@
 #include <string.h>
 
 #include "base/text.h"
+#include "common/array-names.h"
 #include "common/escape.h"
 #include "common/gateway-keys.h"
 #include "common/ovs-compat.h"
+#include "common/path-causes.h"
 #include "common/qemu-verdict.h"
 #include "common/roce-options.h"
 #include "ctl/base/probe.h"
 #include "ctl/base/pvctl-options.h"
 #include "ctl/db/pvctl.h"
+#include "ctl/definitions/arrays.h"
 #include "openvswitch/shash.h"
 #include "svec.h"
 #include "timeval.h"
@@ -167,9 +170,15 @@ check_vm(struct doctor *doctor, const struct pvrec_port_binding *b)
         report_port(doctor, DOCTOR_FAIL, b, "doctor", xstrdup(b->reason));
     }
     for (size_t i = 0; i < b->n_lost_arrays; i++) {
-        report_port(doctor, DOCTOR_FAIL, b, "doctor", xasprintf(
-            "the path to the array %s is lost%s", b->lost_arrays[i],
-            b->n_live_arrays ? "" : ", and no other is live"));
+        const struct path_cause_words *cause = &path_causes[
+            path_cause_from_string(smap_get(&b->lost_causes,
+                                            b->lost_arrays[i]))];
+
+        doctor_report(doctor, DOCTOR_FAIL, "port", cause->remedy,
+                      "%s on %s: the path to the array %s is lost%s: %s",
+                      b->port, b->host, b->lost_arrays[i],
+                      b->n_live_arrays ? "" : ", and no other is live",
+                      cause->text);
     }
     for (size_t i = 0; i < b->n_slow_arrays; i++) {
         report_port(doctor, DOCTOR_FAIL, b, "top", xasprintf(
@@ -203,6 +212,39 @@ check_stuck(struct doctor *doctor, const struct pvrec_port *port,
                       qemu_verdict_get_remedy(vm, host->qemu_blocks),
                       "%s on %s: %s", b->port, b->host,
                       qemu_verdict_explain(vm));
+    }
+}
+
+/* Two commands at once can leave a declaration without its array. */
+static void
+check_declaration(struct doctor *doctor, const char *kind, const char *name,
+                  const char *switch_, char *const arrays[], size_t n)
+{
+    for (size_t i = 0; i < n; i++) {
+        if (strcmp(arrays[i], ARRAY_NAME_NONE) != 0
+            && !arrays_count_addresses(switch_, arrays[i])) {
+            doctor_report(doctor, DOCTOR_FAIL, "array", "give it its "
+                          "addresses with \"pvrdma-ctl native-add\"",
+                          "%s %s declares the array %s, which switch %s lacks",
+                          kind, name, arrays[i], switch_);
+        }
+    }
+}
+
+static void
+check_declarations(struct doctor *doctor, const struct ovsdb_idl *idl)
+{
+    const struct pvrec_port_group *group = NULL;
+    const struct pvrec_port *port = NULL;
+
+    PVREC_PORT_GROUP_FOR_EACH (group, idl) {
+        check_declaration(doctor, "port group", group->name, group->switch_,
+                          group->arrays, group->n_arrays);
+    }
+    PVREC_PORT_FOR_EACH (port, idl) {
+        check_declaration(doctor, "port", port->name, port->switch_,
+                          port->arrays,
+                          port->created_by[0] ? 0 : port->n_arrays);
     }
 }
 
@@ -330,6 +372,7 @@ summarize(struct doctor *doctor, const struct ovsdb_idl *idl)
     check_hosts(doctor, idl);
     check_uplinks(doctor, idl);
     check_ports(doctor);
+    check_declarations(doctor, idl);
     check_kept(doctor, idl);
     doctor_summarize_separation(doctor, idl);
 }

@@ -465,16 +465,34 @@ set_arrays(const struct pvrec_port_binding *row, const struct sset *addresses,
     free((void *) arrays);
 }
 
+static void
+set_lost(const struct rows *rows, const struct pvrec_port_binding *row,
+         const struct smap *lost)
+{
+    struct sset addresses = SSET_INITIALIZER(&addresses);
+    const struct smap_node *node = NULL;
+
+    SMAP_FOR_EACH (node, lost) {
+        sset_add(&addresses, node->key);
+    }
+    set_arrays(row, &addresses, pvrec_port_binding_set_lost_arrays);
+    sset_destroy(&addresses);
+    if (ovsdb_idl_server_has_column(rows->idl,
+                                    &pvrec_port_binding_col_lost_causes)) {
+        pvrec_port_binding_set_lost_causes(row, lost);
+    }
+}
+
 /* The last agent's lost arrays stay until this one has read them, and its
  * crash until the next. */
 static void
-set_health(const struct pvrec_port_binding *row, const struct port *port)
+set_health(const struct rows *rows, const struct pvrec_port_binding *row,
+           const struct port *port)
 {
     const struct port_health *h = &port->health;
 
-    if (port->knows_lost_arrays) {
-        set_arrays(row, &port->lost_arrays,
-                   pvrec_port_binding_set_lost_arrays);
+    if (port->arrays.knows_lost) {
+        set_lost(rows, row, &port->arrays.lost);
     }
     set_arrays(row, &h->live_arrays, pvrec_port_binding_set_live_arrays);
     set_arrays(row, &h->slow_arrays, pvrec_port_binding_set_slow_arrays);
@@ -536,7 +554,7 @@ set_binding(const struct rows *rows, const struct pvrec_port_binding *row,
     pvrec_port_binding_set_hw_version(row, port->options.hw_version);
     pvrec_port_binding_set_ids(row, port_ids_name(&port->options));
     pvrec_port_binding_set_options(row, &options);
-    set_health(row, port);
+    set_health(rows, row, port);
     set_separation(rows, row, port);
     if (ovsdb_idl_server_has_column(rows->idl, &pvrec_port_binding_col_qemu)) {
         pvrec_port_binding_set_qemu(row, port->stuck.shown);

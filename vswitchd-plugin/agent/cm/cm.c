@@ -575,7 +575,7 @@ note_array_request(const struct cm_end *end, const struct port_msg_cm *msg)
     if (session_is_trusted_vm(end->session)
         && msg->data[offsetof(struct cm_msg, kind)] == CM_MSG_REQ) {
         vm_paths_note_request(end->session->port, msg->peer_gid,
-                              data[2] || data[3], cm_hash_attempt(msg));
+                              data[2] || data[3]);
     }
 }
 

@@ -527,6 +527,23 @@ recheck_wishes(bool only_no_room)
     }
 }
 
+/* Returns the number of RC QPs of 'port' that are bound to a peer at 'gid'. */
+size_t
+connect_count_bound(const struct port *port, const uint8_t gid[16])
+{
+    const struct session *s = NULL;
+    const struct wish *w = NULL;
+    size_t n = 0;
+
+    LIST_FOR_EACH (s, node, &port->sessions) {
+        HMAP_FOR_EACH (w, node, &s->wishes) {
+            n += w->qp_type == PORT_QP_RC && wish_get_channel(w)
+                 && !memcmp(w->peer_gid, gid, sizeof w->peer_gid);
+        }
+    }
+    return n;
+}
+
 /* A QP has left a channel for another one: looks whether it is to stay. */
 void
 connect_note_left(void)

@@ -49,6 +49,7 @@ void connect_recheck(void);
 void connect_run(void);
 
 struct wish *connect_lookup(const struct session *, uint32_t qpn);
+size_t connect_count_bound(const struct port *, const uint8_t gid[16]);
 struct session *connect_find_target(const struct port *, uint32_t qpn,
                                     bool *alive);
 void connect_evaluate(struct wish *, bool asked);

@@ -76,6 +76,9 @@ disconnect(struct gateway_process *p)
     p->config = NULL;
     p->has_reported = false;
     memset(p->counted, 0, sizeof p->counted);
+    p->has_told_ends = false;
+    memset(&p->ends, 0, sizeof p->ends);
+    memset(p->taken, 0, sizeof p->taken);
 }
 
 static void
@@ -125,6 +128,23 @@ handle_status(struct gateway_process *p, const struct gateway_status *status)
     }
 }
 
+/* An earlier agent has taken the ends that an adopted process has first. */
+static void
+handle_ends(struct gateway_process *p, const uint8_t *bytes)
+{
+    memcpy(&p->ends, bytes, sizeof p->ends);
+    for (size_t i = 0; i < GATEWAY_MAX_ENDS; i++) {
+        struct gateway_end *end = &p->ends.all[i];
+
+        end->cause = end->cause <= PATH_CAUSE_NQN_TAKEN ? end->cause
+                                                        : PATH_CAUSE_UNKNOWN;
+        if (!p->pid && !p->has_told_ends) {
+            p->taken[i] = end->serial;
+        }
+    }
+    p->has_told_ends = true;
+}
+
 static void
 send_config(struct gateway_process *p)
 {
@@ -139,17 +159,26 @@ socket_ready(struct event_source *source, uint32_t events)
 {
     struct gateway_process *p = CONTAINER_OF(source, struct gateway_process,
                                              socket);
-    static struct gateway_status status;
+    static union {
+        struct gateway_status status;
+        uint8_t bytes[sizeof(struct gateway_status)
+                      + sizeof(struct gateway_ends)];
+    } packet;
+    const struct gateway_status *status = &packet.status;
 
     if (events & EPOLLOUT) {
         send_config(p);
     }
 
-    ssize_t size = recv(source->fd, &status, sizeof status, 0);
-    if (status.version == GATEWAY_MSG_VERSION
-        && status.n_links <= GATEWAY_MAX_LINKS
-        && size == (int64_t) gateway_status_size(&status)) {
-        handle_status(p, &status);
+    ssize_t size = recv(source->fd, &packet, sizeof packet, 0);
+    int64_t rest = size - (int64_t) gateway_status_size(status);
+    if (status->version == GATEWAY_MSG_VERSION
+        && status->n_links <= GATEWAY_MAX_LINKS
+        && (!rest || rest == sizeof(struct gateway_ends))) {
+        if (rest) {
+            handle_ends(p, &packet.bytes[size - rest]);
+        }
+        handle_status(p, status);
     } else if (size >= 0 || (errno != EAGAIN && errno != EINTR)) {
         handle_end(p);
     }
@@ -247,6 +276,19 @@ gateway_process_uninit(struct gateway_process *p)
     free(p->status);
     free(p->failure);
     free(p->path);
+}
+
+/* Returns an end that has not been returned before, or NULL. */
+const struct gateway_end *
+gateway_process_take_end(struct gateway_process *p)
+{
+    for (size_t i = 0; i < GATEWAY_MAX_ENDS; i++) {
+        if (p->taken[i] != p->ends.all[i].serial) {
+            p->taken[i] = p->ends.all[i].serial;
+            return &p->ends.all[i];
+        }
+    }
+    return NULL;
 }
 
 bool

@@ -35,6 +35,9 @@ struct gateway_process {
     struct gateway_status *status;      /* The latest, or an empty one. */
     bool has_reported;          /* 'status' is the process's. */
     struct gateway_work counted[GATEWAY_MAX_ACCOUNTS];  /* By array-work.c. */
+    struct gateway_ends ends;   /* The latest, or zeros. */
+    bool has_told_ends;         /* 'ends' are the process's. */
+    uint32_t taken[GATEWAY_MAX_ENDS];   /* Their serials, as last taken. */
 
     /* Of all processes so far. */
     uint64_t n_failures;
@@ -51,5 +54,6 @@ void gateway_process_configure(struct gateway_process *,
                                const struct gateway_config *);
 bool gateway_process_has_route(const struct gateway_process *,
                                const uint8_t array[16]);
+const struct gateway_end *gateway_process_take_end(struct gateway_process *);
 
 #endif /* agent/gateway/gateway-process.h */

@@ -449,6 +449,7 @@ configure(struct gateway *g)
                         &g->port->path, g->uplink,
                         ended && g->retirement ? ended : "");
     judge_nqn(g, &config);
+    config.takes_ends = 1;
     config.max_rate = g->settings.max_rate;
     config.probe = g->probe;
     gateway_process_configure(&g->process, &config);
@@ -713,25 +714,18 @@ gateways_ask(const struct port *vm, const uint8_t array[16])
     return g->process.status->listens ? g->port->id.gids[0] : NULL;
 }
 
-/* 'g' gets 'probe' unless it has one, until gateways_end_probe(). */
-void
-gateways_begin_probe(const struct gateway *g,
-                     const struct gateway_probe *probe)
-{
-    if (!g->probe.serial) {
-        CONST_CAST(struct gateway *, g)->probe = *probe;
-        run_soon();
-        poll_immediate_wake();
-    }
-}
-
-/* As gateways_ask(), but begins 'probe' and returns the gateway. */
+/* As gateways_ask(), but returns the gateway.  That gets 'probe' unless it has
+ * one, until gateways_end_probe(). */
 const struct gateway *
 gateways_probe(const struct port *vm, const struct gateway_probe *probe)
 {
-    const struct gateway *g = ask(vm, probe->array);
+    struct gateway *g = ask(vm, probe->array);
 
-    gateways_begin_probe(g, probe);
+    if (!g->probe.serial) {
+        g->probe = *probe;
+        run_soon();
+        poll_immediate_wake();
+    }
     return g;
 }
 

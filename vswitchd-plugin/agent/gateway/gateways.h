@@ -61,7 +61,7 @@ struct gateway {
     size_t n_paths;
     struct token_bucket changes;        /* Of those. */
 
-    struct gateway_probe probe;         /* Of gateways_begin_probe(). */
+    struct gateway_probe probe;         /* Of gateways_probe(). */
 
     bool is_asked;              /* A request waits for a process. */
     bool awaits_arrays;         /* A new database has yet to list them. */
@@ -78,8 +78,6 @@ void gateways_wait(void);
 const uint8_t *gateways_ask(const struct port *vm, const uint8_t array[16]);
 const struct gateway *gateways_probe(const struct port *vm,
                                      const struct gateway_probe *);
-void gateways_begin_probe(const struct gateway *,
-                          const struct gateway_probe *);
 void gateways_end_probe(uint32_t serial);
 
 /* Look-ups. */

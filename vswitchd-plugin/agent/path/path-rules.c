@@ -807,8 +807,10 @@ decide_gateway(struct path_query *q, struct path_decision *d)
                            "be a neighbour; see \"ip route\")");
 }
 
-static bool
-is_for_gateway(const struct path_port *port, const struct path_native *native)
+/* Is a gateway the only way of 'port' to 'native'? */
+bool
+path_is_for_gateway(const struct path_port *port,
+                    const struct path_native *native)
 {
     return native->is_nvme && !port->native_ids && !is_of_pod(port)
            && !(port->roce_uplink && why_no_gateway(port));
@@ -823,7 +825,7 @@ path_may_use_gateway(const struct path_port *port,
     const struct peer_identity peer = { .gids = &native->gid, .n_gids = 1 };
 
     return native->vlan == port->vlan && !strcmp(native->bridge, port->bridge)
-           && is_for_gateway(port, native) && !why_no_gateway(port)
+           && path_is_for_gateway(port, native) && !why_no_gateway(port)
            && peer_list_admits(port->cluster_peers, &peer)
            && peer_list_admits(port->allowed_peers, &peer)
            && !is_closed_to(port, NULL, native->gid);
@@ -864,7 +866,7 @@ rule_native(struct path_query *q, struct path_decision *d)
         return false;
     } else if (src->vm_is_stale) {
         return refuse_stale(q, d);
-    } else if (is_for_gateway(src, q->native)) {
+    } else if (path_is_for_gateway(src, q->native)) {
         return decide_gateway(q, d);
     } else if (src->roce_uplink && !src->native_ids) {
         return decide_native_roce(q, d, NULL);

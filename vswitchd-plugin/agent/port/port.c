@@ -112,7 +112,8 @@ port_create(const char *name, uint32_t first_qpn)
     lease_space_init(&port->qps, first_qpn);
     backlog_init(&port->backlog);
     smap_init(&port->gateway_keys);
-    sset_init(&port->lost_arrays);
+    shash_init(&port->arrays.watches);
+    smap_init(&port->arrays.lost);
     sset_init(&port->health.live_arrays);
     sset_init(&port->health.slow_arrays);
     return port;
@@ -176,7 +177,8 @@ port_destroy(struct port *port, bool remove_socket)
     staleness_uninit(port);
     rate_limit_uninit(&port->limit);
     separation_uninit(&port->separation);
-    sset_destroy(&port->lost_arrays);
+    shash_destroy_free_data(&port->arrays.watches);
+    smap_destroy(&port->arrays.lost);
     sset_destroy(&port->health.live_arrays);
     sset_destroy(&port->health.slow_arrays);
     free(port->mark);

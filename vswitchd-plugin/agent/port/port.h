@@ -41,6 +41,7 @@
 #include "openvswitch/hmap.h"
 #include "openvswitch/list.h"
 #include "openvswitch/token-bucket.h"
+#include "openvswitch/shash.h"
 #include "smap.h"
 
 struct json;
@@ -81,6 +82,24 @@ struct port_health {
     uint64_t told_crashes;      /* The port's 'n_crashes' at the last look. */
 };
 
+/* How far the guest of a port is, as this host has last seen it. */
+enum port_guest {
+    PORT_GUEST_UNSEEN,
+    PORT_GUEST_STOPPED,         /* Or about to stop. */
+    PORT_GUEST_BOOTS,           /* Its driver does not run. */
+    PORT_GUEST_RUNS,
+};
+
+/* The state of agent/gateway/vm-paths.c for a port. */
+struct port_arrays {
+    struct shash watches;       /* "struct path_watch"es, by address. */
+    struct smap lost;           /* By address, the name of the cause... */
+    long long int published_at; /* ...since this time_msec(). */
+    bool knows_lost;            /* It has read those of the database. */
+    enum port_guest guest;
+    long long int since;        /* time_msec() of that value. */
+};
+
 struct port {
     struct hmap_node node;      /* In the registry, by name. */
     struct ovs_list active_node;        /* In active-ports.h's list... */
@@ -89,8 +108,7 @@ struct port {
     char *gateway_for;          /* As in struct path_port.  Such a port has no
                                  * Interface. */
     struct smap gateway_keys;   /* What agent/gateway tells other hosts. */
-    struct sset lost_arrays;    /* Addresses: agent/gateway/vm-paths.h. */
-    bool knows_lost_arrays;     /* It has read those of the database. */
+    struct port_arrays arrays;
 
     /* Configuration. */
     char *bridge;

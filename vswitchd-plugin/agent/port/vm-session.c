@@ -23,6 +23,15 @@ VLOG_DEFINE_THIS_MODULE(pvrdma_vm);
 
 static struct vlog_rate_limit rl = VLOG_RATE_LIMIT_INIT(5, 20);
 
+static uint64_t seqno;
+
+/* Returns a number that grows when a device has reported, or has gone. */
+uint64_t
+vm_session_get_seqno(void)
+{
+    return seqno;
+}
+
 /* Gives the path rules what they need to know of the VM of 'port'. */
 static void
 describe(struct port *port)
@@ -237,6 +246,7 @@ vm_session_end(struct session *s)
         free(s->vm);
         s->vm = NULL;
         s->port->n_vms--;
+        seqno++;
         vm_session_check_port(s->port);
     }
 }
@@ -289,7 +299,13 @@ vm_session_handle_state(struct session *s, const struct port_msg_hdr *hdr,
     }
     s->vm->device_version = msg->device_version;
     s->vm->waking = hdr->flags & PORT_VM_WAKING_MASK;
-    s->vm->lacks = hdr->flags & ~(PORT_VM_WAKING_MASK | PORT_VM_CRASHED);
+    s->vm->lacks = hdr->flags & ~(PORT_VM_WAKING_MASK | PORT_VM_NO_DRIVER
+                                  | PORT_VM_CRASHED);
+    if (s->vm->lacks_driver != !!(hdr->flags & PORT_VM_NO_DRIVER)) {
+        s->vm->lacks_driver = !s->vm->lacks_driver;
+        s->vm->is_stopping = false;
+    }
+    seqno++;
     memcpy(s->vm->problem, problem, sizeof problem);
     vm_session_check_port(s->port);
 }

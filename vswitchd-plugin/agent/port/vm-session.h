@@ -31,6 +31,8 @@ struct vm_session {
     bool has_crashed;           /* Its predecessor has. */
     bool takes_stale;           /* It knows VM_STALE. */
     bool is_stale;              /* Its guest is; see staleness.h. */
+    bool lacks_driver;          /* As reported. */
+    bool is_stopping;           /* Its guest has said that it shuts down. */
     bool leaves;                /* Its VM_LEAVE was accepted. */
     long long int held_at;      /* time_msec() when that last held a QP. */
     uint32_t presence;          /* enum port_vm_presence, as reported. */
@@ -52,6 +54,7 @@ struct vm_session {
     uint32_t logged;                    /* Hash of the last line since. */
 };
 
+uint64_t vm_session_get_seqno(void);
 void vm_session_begin(struct session *);
 bool vm_session_any_trusted(const struct port *);
 bool vm_session_leaves(const struct session *);

@@ -19,6 +19,7 @@
 #include "agent/report/report-private.h"
 #include "common/gateway-keys.h"
 #include "common/ovs-compat.h"
+#include "common/path-causes.h"
 #include "common/value.h"
 #include "openvswitch/dynamic-string.h"
 #include "openvswitch/json.h"
@@ -136,11 +137,12 @@ gateway_report_paths(const struct port *vm)
 {
     struct json *json = json_object_create();
     struct sset live = SSET_INITIALIZER(&live);
+    const struct smap_node *lost = NULL;
     const char *array = NULL;
 
     if (vm->for_vm && !port_stands_by(vm)) {
-        SSET_FOR_EACH (array, &vm->lost_arrays) {
-            json_object_put_string(json, array, "lost");
+        SMAP_FOR_EACH (lost, &vm->arrays.lost) {
+            json_object_put_string(json, lost->key, "lost");
         }
         vm_paths_find_live(vm, &live);
     }
@@ -189,6 +191,10 @@ gateway_report_put(struct json *object, const struct port *port)
     }
     put_unless_empty(object, "gateways", array);
     put_unless_empty(object, "paths", gateway_report_paths(port));
+    if (!port_stands_by(port)) {
+        put_unless_empty(object, "lost_causes",
+                         smap_to_json(&port->arrays.lost));
+    }
 }
 
 static const struct json *
@@ -233,13 +239,21 @@ format_gateway(struct ds *ds, const struct json *json)
 }
 
 static void
-format_paths(struct ds *ds, const struct shash *paths)
+format_paths(struct ds *ds, const struct shash *paths,
+             const struct json *causes)
 {
     const struct shash_node **nodes = shash_sort(paths);
 
     for (size_t i = 0; i < shash_count(paths); i++) {
-        ds_put_format(ds, "  path to array %s: %s\n", nodes[i]->name,
+        const struct json *cause = causes ? get(causes, nodes[i]->name) : NULL;
+
+        ds_put_format(ds, "  path to array %s: %s", nodes[i]->name,
                       json_string(nodes[i]->data));
+        if (cause) {
+            ds_put_format(ds, "; %s", path_causes[
+                path_cause_from_string(json_string(cause))].text);
+        }
+        ds_put_char(ds, '\n');
     }
     free((void *) nodes);
 }
@@ -254,7 +268,8 @@ gateway_report_format(struct ds *ds, const struct json *object)
                       json_string(get(object, "gateway_for")));
     }
     if (get(object, "paths")) {
-        format_paths(ds, json_object(get(object, "paths")));
+        format_paths(ds, json_object(get(object, "paths")),
+                     get(object, "lost_causes"));
     }
     for (size_t i = 0; array && i < json_array_size(array); i++) {
         format_gateway(ds, json_array_at(array, i));

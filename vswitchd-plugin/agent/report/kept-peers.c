@@ -74,9 +74,12 @@ static void
 keep_arrays(struct port *port)
 {
     const char *array = NULL;
-    struct sset arrays;
+    struct sset arrays = SSET_INITIALIZER(&arrays);
+    const struct smap_node *lost = NULL;
 
-    sset_clone(&arrays, &port->lost_arrays);
+    SMAP_FOR_EACH (lost, &port->arrays.lost) {
+        sset_add(&arrays, lost->key);
+    }
     vm_paths_find_live(port, &arrays);
     SSET_FOR_EACH (array, &arrays) {
         struct in6_addr address;

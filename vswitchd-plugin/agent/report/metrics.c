@@ -139,6 +139,8 @@
            "Time in which a thread waited for a processor.")                \
     METRIC(NVME_UP, "nvme_path_up",                                         \
            "1 if the VM's path to the array is live, 0 if it is lost.")     \
+    METRIC(NVME_LOST, "nvme_path_lost",                                     \
+           "1 for each lost path, with its cause as a label.")              \
     METRIC(NVME_COMMANDS, "nvme_commands_total",                            \
            "I/O commands that are done.")                                   \
     METRIC(NVME_BYTES, "nvme_bytes_total",                                  \
@@ -437,8 +439,14 @@ put_nvme_paths(struct page *page, const struct port *port)
     const struct shash_node *node = NULL;
 
     SHASH_FOR_EACH (node, json_object(paths)) {
+        const char *cause = smap_get(&port->arrays.lost, node->name);
+
         add_label(page, "array", node->name);
         put(page, M_NVME_UP, !strcmp(json_string(node->data), "live"));
+        if (cause) {
+            add_label(page, "cause", cause);
+            put(page, M_NVME_LOST, 1);
+        }
         ds_truncate(&page->labels, length);
     }
     json_destroy(paths);

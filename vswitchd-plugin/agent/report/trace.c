@@ -21,9 +21,11 @@
 #include "agent/port/registry.h"
 #include "agent/port/session.h"
 #include "agent/port/vm-session.h"
+#include "agent/report/gateway-report.h"
 #include "agent/stream/relay-cause.h"
 #include "common/appctl.h"
 #include "common/escape.h"
+#include "common/path-causes.h"
 #include "openvswitch/dynamic-string.h"
 #include "openvswitch/json.h"
 #include "openvswitch/poll-loop.h"
@@ -50,6 +52,16 @@ struct trace {
     size_t n_steps;
     struct json *probed;        /* Of array_probe_run(), or NULL. */
 };
+
+/* Returns the name of the cause if the VM has lost its path, else NULL. */
+static const char *
+find_loss(const struct trace *t)
+{
+    char text[INET6_ADDRSTRLEN];
+
+    return smap_get(&t->src->arrays.lost,
+                    gateway_report_address(t->gid, text));
+}
 
 static const struct qp_type_name {
     const char *name;
@@ -390,6 +402,10 @@ format_text(const struct trace *t)
     if (t->probed) {
         array_probe_format(t->probed, &ds);
     }
+    if (find_loss(t)) {
+        ds_put_format(&ds, "the VM's path there is lost: %s\n",
+                      path_causes[path_cause_from_string(find_loss(t))].text);
+    }
     return ds_steal_cstr(&ds);
 }
 
@@ -430,6 +446,13 @@ format_json(const struct trace *t)
     }
     if (t->probed) {
         json_object_put(top, "probe", json_clone(t->probed));
+    }
+    if (find_loss(t)) {
+        char text[INET6_ADDRSTRLEN];
+
+        json_object_put_string(top, "lost_array",
+                               gateway_report_address(t->gid, text));
+        json_object_put_string(top, "lost_cause", find_loss(t));
     }
     json_object_put(top, "relayed", json_boolean_create(is_relayed(t)));
     if (find_direct_peer(t)) {

@@ -13,6 +13,7 @@
 #include <unistd.h>
 
 #include "verbs/device.h"
+#include "wire/disks.h"
 #include "wire/solicit.h"
 
 #define NIC_PREFIX_SIZE 4       /* A frame's length, big-endian. */
@@ -21,7 +22,29 @@
 #define NIC_MAX_QUESTIONS 256
 #define NIC_N_VLANS 4096
 
+/* The frames of wire/disks.h. */
+static const struct disks_head {
+    uint8_t dst[ETH_ALEN], src[ETH_ALEN];
+    uint8_t type[2];
+    uint8_t magic[DISKS_MAGIC_SIZE];
+} disks_head = {
+    .dst = { 0xff, 0xff, 0xff, 0xff, 0xff, 0xff }, .src = { 2 },
+    .type = { DISKS_ETH_TYPE >> 8, DISKS_ETH_TYPE & 0xff },
+    .magic = DISKS_MAGIC,
+};
+
+struct question_frame {
+    struct disks_head head;
+    struct disks_question question;
+};
+
+struct answer_frame {
+    struct disks_head head;
+    struct disks_answer answer;
+};
+
 static_assert(SOLICIT_MAX_ANSWER <= NIC_MAX_ANSWER, "output");
+static_assert(sizeof(struct answer_frame) <= NIC_MAX_ANSWER, "output");
 
 struct nic_question {
     bool open;                  /* Waits for the agent's answer. */
@@ -196,6 +219,19 @@ nic_take_vlan(struct nic *nic)
     return vlan;
 }
 
+/* Sends the guest a 'frame' of at most NIC_MAX_ANSWER bytes.  Never blocks:
+ * the frame is dropped while QEMU does not read. */
+static void
+send_frame(struct nic *nic, const uint8_t *frame, size_t size)
+{
+    pthread_mutex_lock(&nic->mutex);
+    if (flush_output(nic)) {
+        memcpy(&nic->output[NIC_PREFIX_SIZE], frame, size);
+        send_output(nic, size);
+    }
+    pthread_mutex_unlock(&nic->mutex);
+}
+
 /* Returns true if the server takes the 'size' bytes at 'frame'. */
 static bool
 serve(struct nic *nic, const uint8_t *frame, size_t size)
@@ -203,16 +239,10 @@ serve(struct nic *nic, const uint8_t *frame, size_t size)
     uint8_t answer[NIC_MAX_ANSWER];
     size_t n = nic->server ? nic->server(nic->aux, frame, size, answer) : 0;
 
-    if (!n) {
-        return false;
+    if (n) {
+        send_frame(nic, answer, n);
     }
-    pthread_mutex_lock(&nic->mutex);
-    if (flush_output(nic)) {
-        memcpy(&nic->output[NIC_PREFIX_SIZE], answer, n);
-        send_output(nic, n);
-    }
-    pthread_mutex_unlock(&nic->mutex);
-    return true;
+    return n;
 }
 
 static void
@@ -225,7 +255,15 @@ handle_frame(struct nic *nic, size_t size)
         return;
     }
     note_vlan(nic, frame, size);
-    if (!serve(nic, frame, size) && solicit_decode(frame, size, &solicit)) {
+    if (size >= sizeof(struct question_frame)
+        && !memcmp(&frame[offsetof(struct disks_head, type)], disks_head.type,
+                   sizeof disks_head - offsetof(struct disks_head, type))) {
+        struct question_frame copy;
+
+        memcpy(&copy, frame, sizeof copy);
+        device_ask_disks(nic->device, &copy.question);
+    } else if (!serve(nic, frame, size)
+               && solicit_decode(frame, size, &solicit)) {
         remember_question(nic, &solicit);
         if (!nic->resolver || !nic->resolver(nic->aux, &solicit)) {
             device_ask_neighbour(nic->device, solicit.target);
@@ -282,6 +320,15 @@ nic_run(struct nic *nic)
         return errno == EAGAIN || errno == EINTR ? 0 : errno;
     }
     return n ? handle_bytes(nic, data, (size_t) n) : ECONNRESET;
+}
+
+/* Gives the guest the agent's 'answer' to its question for its disks. */
+void
+nic_tell_disks(struct nic *nic, const struct disks_answer *answer)
+{
+    const struct answer_frame frame = { disks_head, *answer };
+
+    send_frame(nic, (const uint8_t *) &frame, sizeof frame);
 }
 
 /* As nic_answer(), but unasked.  It replaces a MAC that the guest knows. */

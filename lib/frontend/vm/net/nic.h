@@ -10,21 +10,25 @@
  * The guest's RDMA stack resolves a peer's address by ARP or neighbour
  * discovery on its vmxnet3.  This back end takes the frames of QEMU's "stream"
  * netdev, asks the agent about each solicited address, and answers for the
- * ports that the guest may reach.  A server may answer further frames.  The
- * rest is dropped, also all with a VLAN tag: the port decides the VLAN.
+ * ports that the guest may reach.  The guest's question for its disks
+ * (wire/disks.h) goes to the agent too, and a server may answer further
+ * frames.  The rest is dropped, also all with a VLAN tag: the port decides the
+ * VLAN.
  *
  * Place: vm-loop.c owns it.
  *
- * Thread-safety: nic_answer() may run in any thread beside nic_run().
+ * Thread-safety: nic_answer() and nic_tell_disks() may run in any thread
+ * beside nic_run().
  *
  * Trust: frames are the guest's, their framing is QEMU's. */
 
 #include <stddef.h>
 #include <stdint.h>
 
-#define NIC_MAX_ANSWER 590      /* Bytes of a frame for the guest. */
+#define NIC_MAX_ANSWER 1280     /* Bytes of a frame for the guest. */
 
 struct device;
+struct disks_answer;
 struct nic;
 struct solicit;
 
@@ -49,6 +53,7 @@ int nic_run(struct nic *);
 struct nic_position nic_get_position(const struct nic *);
 void nic_set_position(struct nic *, struct nic_position);
 uint16_t nic_take_vlan(struct nic *);
+void nic_tell_disks(struct nic *, const struct disks_answer *);
 void nic_answer(struct nic *, const uint8_t gid[16], const uint8_t mac[6]);
 void nic_announce(struct nic *, const uint8_t gid[16], const uint8_t mac[6]);
 

@@ -42,7 +42,12 @@ destroy_all(struct vm_table *table, int (*destroy)(struct vm_object *))
 void
 vm_device_reset(struct vm_device *dev)
 {
+    bool was_running = dev->active && !vm_device_is_frozen(dev);
+
     dev->active = false;
+    if (was_running) {
+        vm_port_report(dev);    /* Before the ends of its connections. */
+    }
     interrupt_reset(&dev->interrupts);
     command_cancel(dev);
     vm_stop_before_reset(dev);

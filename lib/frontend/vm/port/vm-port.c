@@ -190,7 +190,8 @@ report(struct vm_device *dev, uint8_t news)
                  n && problems[i][0] ? ". " : "", problems[i]);
     }
     device_report_vm(dev->core, dev->common_version,
-                     waking | dev->lacks | news, all);
+                     waking | dev->lacks | news
+                     | (dev->active ? 0 : PORT_VM_NO_DRIVER), all);
 }
 
 /* Tells the agent the version in use and what the operator has to mend. */
