@@ -7,6 +7,7 @@ EXTRA_DIST += \
 	debian/control \
 	debian/copyright \
 	debian/needrestart.conf \
+	debian/ovs-pvrdma-guest-tools.prerm \
 	debian/ovs-pvrdma-guest.postinst \
 	debian/ovs-pvrdma-guest.prerm \
 	debian/ovs-pvrdma-guest.triggers \
@@ -25,11 +26,26 @@ EXTRA_DIST += \
 	debian/pvrdma-run.install \
 	debian/rules \
 	debian/source/format \
-	utilities/guest/90-pvrdma-nic.rules \
+	$(guest_tools) \
 	utilities/guest/dkms.conf \
 	utilities/guest/dkms.mk \
 	utilities/guest/driver \
+	utilities/guest/make-cloud-config
+
+guest_tools = \
+	utilities/guest/90-pvrdma-nic.rules \
+	utilities/guest/disks \
 	utilities/guest/modprobe.conf \
 	utilities/guest/modules-load.conf \
 	utilities/guest/nic \
-	utilities/guest/pvrdma-nic@.service
+	utilities/guest/pvrdma-disks.service \
+	utilities/guest/pvrdma-nic@.service \
+	utilities/guest/pvrdma-nics.service
+
+guestdir = $(pkgdatadir)/guest
+guest_DATA = utilities/guest/cloud-config.yaml
+CLEANFILES += $(guest_DATA)
+utilities/guest/cloud-config.yaml: utilities/guest/make-cloud-config \
+		$(guest_tools)
+	$(AM_V_GEN)$(MKDIR_P) $(@D) \
+		&& $(srcdir)/utilities/guest/make-cloud-config >$@.tmp && mv $@.tmp $@

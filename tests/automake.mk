@@ -225,6 +225,7 @@ TESTSUITE_HELPERS = \
 	tests/system/vm/vm-hard-moves.py \
 	tests/system/vm/gateway_guest.py \
 	tests/system/vm/vm-gateway-alerts.py \
+	tests/system/vm/vm-gateway-disks.py \
 	tests/system/vm/vm-gateway-ends.py \
 	tests/system/vm/vm-gateway-fabrics.py \
 	tests/system/vm/vm-gateway-stale.py \
