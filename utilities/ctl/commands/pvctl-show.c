@@ -22,7 +22,6 @@
 #include "openvswitch/dynamic-string.h"
 #include "svec.h"
 #include "util.h"
-#include "uuid.h"
 
 static void
 pre_show(struct ctl_context *ctx)
@@ -91,19 +90,6 @@ show_gids(struct ctl_context *ctx, const struct pvrec_port *port,
     pvrec_port_gid_index_destroy_row(target);
 }
 
-/* The system-id that Open vSwitch's packages make is a UUID, which tells a
- * person nothing. */
-static void
-show_hostname(struct ctl_context *ctx, const char *name)
-{
-    const struct pvrec_host *host = pvctl_host_find(name);
-    struct uuid uuid;
-
-    if (host && host->hostname[0] && uuid_from_string(&uuid, name)) {
-        escape_format(&ctx->output, "        hostname %s\n", host->hostname);
-    }
-}
-
 static void
 show_port(struct ctl_context *ctx, const struct pvrec_port *port)
 {
@@ -130,7 +116,6 @@ show_port(struct ctl_context *ctx, const struct pvrec_port *port)
     }
     ds_put_char(&ctx->output, '\n');
     if (holder) {
-        show_hostname(ctx, holder->host);
         show_gids(ctx, port, holder->host);
     }
     show_other_claims(ctx, port, holder);
@@ -142,12 +127,16 @@ show_host(struct ctl_context *ctx, const struct pvrec_host *host)
     int64_t age = liveness_get_age_ms(host->name);
     char *address = pvctl_host_address(host);
     struct pvrec_uplink *target = pvctl_uplinks_of(host->name);
+    char *title = host_names_apply(xstrdup(host->name));
     const struct pvrec_uplink *u;
 
-    escape_format(&ctx->output, "host %s\n", host->name);
-    if (host->hostname[0]) {
+    escape_format(&ctx->output, "host %s\n", title);
+    if (strcmp(title, host->name) != 0) {
+        escape_format(&ctx->output, "    system-id %s\n", host->name);
+    } else if (host->hostname[0]) {
         escape_format(&ctx->output, "    hostname %s\n", host->hostname);
     }
+    free(title);
     escape_format(&ctx->output, "    address %s\n", address[0] ? address
                   : "unknown: its external_ids:pvrdma-encap-ip is not set");
     free(address);
@@ -201,6 +190,9 @@ cmd_show(struct ctl_context *ctx)
     PVREC_HOST_FOR_EACH_BYINDEX (host, pvctl_indexes.host) {
         show_host(ctx, host);
     }
+
+    char *text = host_names_apply(ds_steal_cstr(&ctx->output));
+    ds_put_and_free_cstr(&ctx->output, text);
 }
 
 /* --- graph --- */
