@@ -191,6 +191,8 @@ utilities_pvrdma_ctl_SOURCES = \
 	utilities/ctl/definitions/departed.h \
 	utilities/ctl/definitions/dhcp-setting.c \
 	utilities/ctl/definitions/dhcp-setting.h \
+	utilities/ctl/definitions/free-address.c \
+	utilities/ctl/definitions/free-address.h \
 	utilities/ctl/definitions/inherit-record.c \
 	utilities/ctl/definitions/inherit.c \
 	utilities/ctl/definitions/inherit.h \

@@ -18,6 +18,7 @@
 #include "ctl/db/pvctl.h"
 #include "ctl/definitions/departed.h"
 #include "ctl/definitions/dhcp-setting.h"
+#include "ctl/definitions/free-address.h"
 #include "ctl/definitions/inherit.h"
 #include "ctl/definitions/outcome.h"
 #include "ctl/definitions/port-hosts.h"
@@ -453,12 +454,15 @@ define_set_port(struct ctl_context *ctx, const struct pvrec_port *port,
 static void
 set_port(struct ctl_context *ctx, const struct pvrec_port *port, int next)
 {
+    char *old_ips = xstrdup(smap_get_def(&port->options, "ip", ""));
     struct settings s;
 
     if (settings_init(&s, ctx, port->switch_, next)) {
         define_set_port(ctx, port, &s);
+        free_address_assign(ctx, port, old_ips);
     }
     settings_uninit(&s);
+    free(old_ips);
 }
 
 /* Returns a new port, or NULL with ctx->error set. */
