@@ -112,6 +112,12 @@ def test_ping():
         assert ping(guest.port, 'near') == ('rules', 'allowed, by memcpy')
         text = on('h1', 'pvrdma-ctl', 'ping', guest.port, 'far')
         assert text.count(': reachable') == 2, text
+        with open(os.environ['PVRDMA_SANDBOX'] + '/h2/ovs-pvrdmad.pid') as pid:
+            with stopped(int(pid.read())):
+                done = attempt('pvrdma-ctl', 'ping', guest.port, 'far',
+                               host='h1')
+        assert (done.returncode and 'no answer from the agent' in done.stdout
+                and ': reachable' not in done.stdout), done
         stop('h2', 'ovs-pvrdmad')
         done = attempt('pvrdma-ctl', 'ping', guest.port, 'far', host='h1')
         restart('h2', 'ovs-pvrdmad', end=lambda *_: None)

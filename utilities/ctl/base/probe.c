@@ -78,7 +78,7 @@ probe_start_appctl(struct probe *probe, const char *daemon,
 /* Starts to connect to the control port of the agent with 'ip' and
  * 'data_port', which are as a host wrote them.  The error is EDESTADDRREQ if
  * they are no address.  A connection is a success, with or without the agent's
- * hello. */
+ * hello, unless the caller sets 'needs_hello'. */
 void
 probe_start_agent(struct probe *probe, const char *ip, long long int data_port)
 {
@@ -153,6 +153,8 @@ receive_hello(struct probe *probe, bool expired)
         probe->result = hello ? json_clone(hello) : NULL;
         probe->result_at = time_wall_msec();
         jsonrpc_msg_destroy(msg);
+    } else if (error == EAGAIN && probe->needs_hello) {
+        return EAGAIN;
     } else if (error == EAGAIN && !expired
                && time_msec() < probe->hello_until) {
         poll_timer_wait_until(probe->hello_until);

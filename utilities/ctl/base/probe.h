@@ -34,6 +34,8 @@ struct probe {
     struct jsonrpc *rpc;        /* With one. */
     struct data_probe data;     /* To a data port. */
     bool wants_hello;           /* 'stream' leads to a control port. */
+    bool needs_hello;           /* The caller may set it before probe_run():
+                                 * a silent agent is then ETIMEDOUT. */
     long long int hello_until;  /* Once it is connected, in time_msec(). */
 };
 

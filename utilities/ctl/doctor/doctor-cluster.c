@@ -31,20 +31,25 @@ static const char hosts_query[] =
 
 /* Starts to probe the data and the control port of 'host'. */
 static void
-start_peer_probes(struct probe probes[2], const struct json *host,
-                  int timeout_ms)
+start_peer_probes(const struct doctor *doctor, struct probe probes[2],
+                  const struct json *host)
 {
     long long int port = probe_get_integer(host, "encap_port");
     char ip[INET6_ADDRSTRLEN];
     struct in6_addr address;
 
     probe_start_agent(&probes[1], probe_get_string(host, "encap_ip"), port);
+
+    /* The kernel accepts connections for an agent that stands still.  But an
+     * agent with keys is silent, too, to a caller without. */
+    probes[1].needs_hello = doctor->remote && !doctor->keys.certificate
+                            && !strstr(doctor->remote, "ssl:");
     if (probes[1].error == EDESTADDRREQ) {
         probes[0] = probes[1];
     } else {
         free(value_parse_ip(probe_get_string(host, "encap_ip"), &address));
         value_format_ip(&address, ip);
-        probe_start_data(&probes[0], ip, port, timeout_ms);
+        probe_start_data(&probes[0], ip, port, doctor->timeout_ms);
     }
 }
 
@@ -113,6 +118,16 @@ report_peer(struct doctor *doctor, const struct json *host,
                       "does not answer", name);
         return;
     }
+    if (!probes[0].error && probes[1].error == ETIMEDOUT) {
+        doctor_report(doctor, DOCTOR_FAIL, "peer", "check that ovs-pvrdmad "
+                      "runs there, that the firewall has the port open, and "
+                      "that both hosts have keys or neither",
+                      "%s, control port %lld at %s: no answer from the agent, "
+                      "although its machine is up", name,
+                      probe_get_integer(host, "encap_port") + 1,
+                      probe_get_string(host, "encap_ip"));
+        return;
+    }
     for (int i = 0; i < 2; i++) {
         int error = probes[i].error;
 
@@ -160,7 +175,7 @@ probe_peers(const struct doctor *doctor, const struct json *peers[], size_t n,
     free(value_parse_ip(doctor->encap_ip ? doctor->encap_ip : "", &own));
     source_address_set(&own);
     for (size_t i = 0; i < n; i++) {
-        start_peer_probes(&probes[2 * i], peers[i], doctor->timeout_ms);
+        start_peer_probes(doctor, &probes[2 * i], peers[i]);
     }
     source_address_set(NULL);
     probe_run(probes, 2 * n, doctor->timeout_ms);
@@ -174,7 +189,7 @@ probe_peers(const struct doctor *doctor, const struct json *peers[], size_t n,
                 &own, probe_get_string(peers[i], "encap_ip"))) {
             probe_uninit(&probes[2 * i]);
             probe_uninit(&probes[2 * i + 1]);
-            start_peer_probes(&probes[2 * i], peers[i], doctor->timeout_ms);
+            start_peer_probes(doctor, &probes[2 * i], peers[i]);
         }
     }
     probe_run(probes, 2 * n, doctor->timeout_ms);
