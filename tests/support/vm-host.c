@@ -34,6 +34,7 @@ struct vm_host {
     int stop_fd;                /* An eventfd that ends the thread. */
     int ended_fd;               /* An eventfd: the device is closed. */
     int carrier_listen_fds[2];
+    int nic_listen_fd;
     size_t slot;                /* In 'devices'. */
 
     /* The thread's, but for a reload's request and result. */
@@ -206,7 +207,7 @@ vm_host_crash(struct vm_host *host)
     return vm_host_reload(host, replace_log, &log);
 }
 
-/* The carrier. */
+/* The carrier, and the vmxnet3. */
 
 /* Returns a listening socket whose abstract name the kernel has chosen. */
 static int
@@ -222,21 +223,33 @@ listen_anywhere(void)
     return fd;
 }
 
-/* Returns a connection to the device's vhost-user socket, or its 'qtest'
- * one. */
-int
-vm_host_connect_carrier(const struct vm_host *host, bool qtest)
+static int
+connect_to(int listen_fd)
 {
     int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
     struct sockaddr_un un;
     socklen_t size = sizeof un;
 
-    if (fd < 0
-        || getsockname(host->carrier_listen_fds[qtest], (void *) &un, &size)
+    if (fd < 0 || getsockname(listen_fd, (void *) &un, &size)
         || connect(fd, (void *) &un, size)) {
         abort();
     }
     return fd;
+}
+
+/* Returns a connection to the device's vhost-user socket, or its 'qtest'
+ * one. */
+int
+vm_host_connect_carrier(const struct vm_host *host, bool qtest)
+{
+    return connect_to(host->carrier_listen_fds[qtest]);
+}
+
+/* Returns a connection for the frames of an RDMA-only vmxnet3. */
+int
+vm_host_connect_nic(const struct vm_host *host)
+{
+    return connect_to(host->nic_listen_fd);
 }
 
 /* Life cycle. */
@@ -248,7 +261,8 @@ serve(void *host_)
     struct vm_device *dev = vm_host_device(host);
 
     for (int fd = host->fd; dev; fd = -1) {
-        int error = vm_device_serve(dev, fd, -1, -1, host->stop_fd);
+        int error = vm_device_serve(dev, fd, -1, host->nic_listen_fd,
+                                    host->stop_fd);
 
         atomic_store(&devices[host->slot], NULL);
         vm_device_close(dev);
@@ -270,6 +284,7 @@ free_host(struct vm_host *host)
     close(host->ended_fd);
     close(host->carrier_listen_fds[0]);
     close(host->carrier_listen_fds[1]);
+    close(host->nic_listen_fd);
     close(host->keeper.leave_fd);
     sem_destroy(&host->reloaded);
     pthread_mutex_destroy(&host->mutex);
@@ -325,6 +340,7 @@ vm_host_start_waking(const char *port_dir, enum doorbells doorbells,
     }
     host->carrier_listen_fds[0] = listen_anywhere();
     host->carrier_listen_fds[1] = listen_anywhere();
+    host->nic_listen_fd = listen_anywhere();
     host->keeper = (struct vm_keeper) {
         .keep = keep, .stays = stay, .leave_fd = eventfd(0, EFD_CLOEXEC),
         .aux = host,

@@ -47,6 +47,7 @@ struct vm_host_log vm_host_read_log(struct vm_host *);
 int vm_host_reload(struct vm_host *, vm_host_edit_func *, void *aux);
 int vm_host_crash(struct vm_host *);
 int vm_host_connect_carrier(const struct vm_host *, bool qtest);
+int vm_host_connect_nic(const struct vm_host *);
 
 struct vm_device *vm_host_device(struct vm_host *);
 bool vm_host_wait_for_end(struct vm_host *, int timeout_ms);

@@ -131,6 +131,7 @@ run_nic(struct vm_device *dev, struct pollfd *nic)
         vm_device_log(dev, "the guest sends on VLAN %u, which the RDMA-only "
                       "vmxnet3 drops; put the address on the vmxnet3 itself, "
                       "and the port into the VLAN with tag=%u", vlan, vlan);
+        vm_gid_note_vlan(dev, vlan);
     }
 }
 

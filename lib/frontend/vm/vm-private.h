@@ -213,6 +213,7 @@ struct vm_refused_gids {
     uint8_t of_mac[16];         /* The one that the vmxnet3's MAC gives. */
     uint8_t address[16];        /* The last that was not link-local. */
     bool has_upper_interface;   /* One was of a macvlan or an ipvlan. */
+    uint16_t vlan;              /* The last on which the guest sent, or 0. */
 };
 
 struct vm_device {
@@ -373,6 +374,7 @@ int vm_port_query_pkey(struct vm_device *);
 int vm_gid_bind(struct vm_device *);
 int vm_gid_unbind(struct vm_device *);
 void vm_gid_map(struct vm_device *);
+void vm_gid_note_vlan(struct vm_device *, uint16_t vlan);
 void vm_gid_reset(struct vm_device *);
 
 /* Returns the port's index for the guest's GID index, or VM_NO_GID. */

@@ -9,6 +9,7 @@
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "conformance/vm/vm-arena.h"
 #include "frontend/vm/vm-private.h"
@@ -249,11 +250,36 @@ test_only_the_vmxnet3_has_a_wrong_mac(void)
     CU_ASSERT(strstr(problem_after(0, own, 0), "GID 10.9.8.7") != NULL);
 }
 
+static void
+test_a_vlan_interface_gets_its_own_advice(void)
+{
+    /* The length, the MACs, and a tag of VLAN 20. */
+    const uint8_t frame[4 + 60] = { [3] = 60, [16] = 0x81, 0, 0, 20 };
+    const uint8_t address[16] = { [10] = 0xff, 0xff, 10, 9, 8, 7 };
+    uint8_t own[16];
+
+    REQUIRE(arena_open(&r));
+    fake_agent_gid(r.p.a->port, own);
+    CU_ASSERT(strstr(problem_after(1, address, EREMOTEIO), "options:ip")
+              != NULL);
+
+    int fd = vm_host_connect_nic(r.vm->host);
+    CU_ASSERT(write(fd, frame, sizeof frame) == sizeof frame);
+    CU_ASSERT(logs(0, "sends on VLAN 20"));
+
+    /* No refusal follows the frame. */
+    const char *problem = problem_after(2, own, 0);
+    CU_ASSERT(strstr(problem, "remove the VLAN interface")
+              && strstr(problem, "tag=20") && !strstr(problem, "options:ip"));
+    close(fd);
+}
+
 const struct conf_case vm_refusal_cases[] = {
     CASE(test_refused_commands_name_their_cause, ON_VM),
     CASE(test_failed_requests_name_their_cause, ON_VM | NOT_RELOADED),
     CASE(test_program_sends_with_invalidate, ON_ANY_VM | NOT_RELOADED),
     CASE(test_guest_cannot_flood_the_log, ON_VM | NOT_RELOADED | NOT_MAPPED),
     CASE(test_only_the_vmxnet3_has_a_wrong_mac, ON_VM | NOT_RELOADED),
+    CASE(test_a_vlan_interface_gets_its_own_advice, ON_VM | NOT_RELOADED),
     { NULL },
 };

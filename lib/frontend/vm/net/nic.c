@@ -232,6 +232,14 @@ send_frame(struct nic *nic, const uint8_t *frame, size_t size)
     pthread_mutex_unlock(&nic->mutex);
 }
 
+/* Lets nic_take_vlan() return each VLAN once more. */
+void
+nic_forget_vlans(struct nic *nic)
+{
+    memset(nic->told_vlans, 0, sizeof nic->told_vlans);
+    nic->new_vlan = 0;
+}
+
 /* Returns true if the server takes the 'size' bytes at 'frame'. */
 static bool
 serve(struct nic *nic, const uint8_t *frame, size_t size)

@@ -54,6 +54,7 @@ struct nic_position nic_get_position(const struct nic *);
 void nic_set_position(struct nic *, struct nic_position);
 uint16_t nic_take_vlan(struct nic *);
 void nic_tell_disks(struct nic *, const struct disks_answer *);
+void nic_forget_vlans(struct nic *);
 void nic_answer(struct nic *, const uint8_t gid[16], const uint8_t mac[6]);
 void nic_announce(struct nic *, const uint8_t gid[16], const uint8_t mac[6]);
 

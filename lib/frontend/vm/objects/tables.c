@@ -7,6 +7,7 @@
 #include <errno.h>
 #include <string.h>
 
+#include "frontend/vm/net/nic.h"
 #include "frontend/vm/vm-private.h"
 
 /* Sizes the tables by the capabilities.  Returns 0 or ENOMEM. */
@@ -58,6 +59,9 @@ vm_device_reset(struct vm_device *dev)
     destroy_all(&dev->pds, vm_pd_destroy);
     memset(dev->contexts, 0, sizeof dev->contexts);
     vm_gid_reset(dev);
+    if (dev->nic) {
+        nic_forget_vlans(dev->nic);
+    }
     dev->shared_addr = 0;
     dev->error = 0;
 }

@@ -95,7 +95,8 @@ describe_mac(char text[VM_PROBLEM_SIZE], const uint8_t gid[16],
 }
 
 static void
-describe_address(char text[VM_PROBLEM_SIZE], const uint8_t gid[16])
+describe_address(char text[VM_PROBLEM_SIZE], const uint8_t gid[16],
+                 unsigned int vlan)
 {
     static const uint8_t ipv4[12] = { [10] = 0xff, [11] = 0xff };
     bool v4 = !memcmp(gid, ipv4, sizeof ipv4);
@@ -103,9 +104,16 @@ describe_address(char text[VM_PROBLEM_SIZE], const uint8_t gid[16])
 
     inet_ntop(v4 ? AF_INET : AF_INET6, v4 ? gid + sizeof ipv4 : gid, address,
               sizeof address);
-    snprintf(text, VM_PROBLEM_SIZE, "GID %s refused; if it is for RDMA, add "
-             "it to the port's options:ip, then add it in the guest again",
-             address);
+    if (vlan) {
+        snprintf(text, VM_PROBLEM_SIZE, "GID %s refused, and the guest sends "
+                 "on VLAN %u, which the RDMA-only vmxnet3 drops; remove the "
+                 "VLAN interface, put the port's address on the vmxnet3 "
+                 "itself, and give the port tag=%u", address, vlan, vlan);
+    } else {
+        snprintf(text, VM_PROBLEM_SIZE, "GID %s refused; if it is for RDMA, "
+                 "add it to the port's options:ip, then add it in the guest "
+                 "again", address);
+    }
 }
 
 /* Does the refusal of an address keep the guest from using its port?  It does
@@ -135,7 +143,7 @@ review_refusals(struct vm_device *dev)
         device_get_attr(dev->core, &attr);
         describe_mac(problem, refused->of_mac, attr.mac);
     } else if (is_set(refused->address) && needs_address(dev)) {
-        describe_address(problem, refused->address);
+        describe_address(problem, refused->address, refused->vlan);
     }
     if (strcmp(dev->gid_problem, problem) != 0) {
         memcpy(dev->gid_problem, problem, sizeof problem);
@@ -161,10 +169,19 @@ refuse(struct vm_device *dev, const struct abi_create_bind *bind,
             memcpy(refused->address, gid, 16);
         }
         refused->has_upper_interface |= is_of_upper_interface(gid, mac);
-        describe_address(cause, gid);
+        describe_address(cause, gid, refused->vlan);
     }
     review_refusals(dev);
     return command_refuse(dev, EACCES, "%s", cause);
+}
+
+/* Notes that the guest sends on 'vlan'.  Only such frames show a VLAN
+ * interface, since Linux's driver names no VLAN when it binds a GID. */
+void
+vm_gid_note_vlan(struct vm_device *dev, uint16_t vlan)
+{
+    dev->refused.vlan = vlan;
+    review_refusals(dev);
 }
 
 /* Commands. */
