@@ -438,7 +438,7 @@ utilities/pvrdma-sandbox: pvrdma-commit.h
 	chmod a+x $@.tmp && mv $@.tmp $@
 
 tooldir = $(pkgdatadir)/tool
-dist_tool_DATA = utilities/tool/__init__.py
+dist_tool_DATA = utilities/tool/__init__.py utilities/tool/ssh.py
 
 clusterdir = $(pkgdatadir)/cluster
 dist_cluster_DATA = \

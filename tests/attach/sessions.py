@@ -23,8 +23,10 @@ from runner import want
 HOOK = 'etc/libvirt/hooks/qemu.d/ovs-pvrdma'
 
 # Gives a shell's line the other host's directories, and its libvirt.  Only
-# root can enter that host's network too.
+# root can enter that host's network too.  The login has a greeting.
 SSH = """#!/bin/sh
+while [ "$1" != -- ]; do shift; done
+echo Welcome; echo 'Authorized use only' >&2
 test -e "$PVRDMA_SANDBOX/$2/env" || exit 255
 . "$PVRDMA_SANDBOX/$2/env"
 export LIBVIRT_DEFAULT_URI="qemu+unix:///session?socket=${HOME%/*}/$2-home/\\

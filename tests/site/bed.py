@@ -35,7 +35,8 @@ PLACES = {'any host': ['h4'], 'a server': ['h2'], 'that server': ['h3'],
 PATHS = {'/run/openvswitch': '$OVS_RUNDIR',
          '/etc/openvswitch/pvrdma': '$OVS_DBDIR/pvrdma',
          '/etc/': '$OVS_SYSCONFDIR/'}
-SSH = """host=$2; shift 2
+SSH = """while [ "$1" != -- ]; do shift; done
+host=$2; shift 2
 exec on "$host" env "SSH_CONNECTION=10.1.0.1 1 10.1.0.${host#h} 22" \\
     sh -c "$*"
 """

@@ -12,6 +12,8 @@ import subprocess
 import tempfile
 from pathlib import Path
 
+from tool import ssh
+
 ETC = Path(os.environ.get('OVS_SYSCONFDIR') or '/etc')
 KEY_DIR = ETC / 'pvrdma'
 KEY_FILES = {'private_key': KEY_DIR / 'key.pem',
@@ -23,12 +25,14 @@ class Error(Exception):
     """Something that the user should read; ends the program."""
 
 
-def output(*command: object, text_in: str = '') -> str:
-    """Raises an Error with the program's own message if it fails."""
+def output(*command: object, text_in: str = '', host: str = '') -> str:
+    """Raises an Error with the program's own message if it fails, and
+    Unavailable if SSH does not reach 'host'."""
+    words = [str(word) for word in command]
     try:
-        done = subprocess.run([str(word) for word in command], input=text_in,
-                              capture_output=True, errors='replace',
-                              check=False)
+        done = ssh.run(host, words, text_in) if host else subprocess.run(
+            words, input=text_in, capture_output=True, errors='replace',
+            check=False)
     except FileNotFoundError:
         raise Error(f'{command[0]} is missing; install it') from None
     if done.returncode:

@@ -16,6 +16,9 @@ from pathlib import Path
 from typing import NamedTuple
 from urllib.parse import quote
 
+from tool import Unavailable
+from tool.ssh import localize
+
 from . import KEY_DIR, Error, output, replace_file, sizes
 
 AUTHORITY = KEY_DIR / 'authority'
@@ -85,9 +88,10 @@ def label(destination: str) -> str:
 def run_on(destination: str, script: str,
            remedy: str = 'the command needs root and a running Open vSwitch '
            'on each host') -> str:
-    ssh = ['ssh', '--', destination] if destination else []
     try:
-        return output(*ssh, 'sh', '-e', text_in=ENTER + script)
+        return output('sh', '-e', text_in=ENTER + script, host=destination)
+    except Unavailable as error:
+        raise Error(f'{destination}: {error}') from None
     except Error as error:
         raise Error(f'{label(destination)}: {error}; {remedy}') from None
 
@@ -214,13 +218,6 @@ def issue(host: Host) -> None:
         certificate=shlex.quote(certificate)))
     print(f'Made the keys of {label(host.destination)}, for the system-id '
           f'{host.system_id}.')
-
-
-def localize(destination: str) -> str:
-    """Returns '' for a name of this machine."""
-    own = os.uname().nodename
-    here = own, own.partition('.')[0], 'localhost'
-    return '' if destination in here else destination
 
 
 def make(destinations: list[str]) -> None:

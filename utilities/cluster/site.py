@@ -11,6 +11,8 @@ import re
 import shlex
 from typing import NamedTuple, Optional
 
+from tool.ssh import localize
+
 from . import Error, keys
 
 N_SERVERS = 3
@@ -143,7 +145,7 @@ def add_member(server: Host, switch: str, host: Host) -> None:
 def enable(destinations: list[str], switch: str) -> None:
     """A new cluster's servers are the first three hosts, or else the first."""
     hosts = [describe(destination) for destination
-             in dict.fromkeys(map(keys.localize, destinations))]
+             in dict.fromkeys(map(localize, destinations))]
     for host in hosts:
         if not re.fullmatch(r'[^-\s]\S*', host.system_id):
             raise Error(f'{keys.label(host.destination)} has the system-id '

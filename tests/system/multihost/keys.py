@@ -11,6 +11,7 @@ import json
 import os
 import re
 import shutil
+import socket
 import sys
 import time
 
@@ -27,6 +28,7 @@ def cluster(line, *texts, status=0, host='h1'):
     done = attempt(*PLAIN, 'pvrdma-cluster', *line.split(), host=host)
     assert done.returncode == status and 'Traceback' not in done.stderr, done
     assert all(text in done.stdout + done.stderr for text in texts), done
+    assert not re.search('Welcome|Banner', done.stdout), done
 
 
 def file_of(host, name):
@@ -42,9 +44,12 @@ def prepare(*hosts):
     os.symlink('/bin/false', SANDBOX / 'bin/qemu-system-x86_64')
     os.symlink('/bin/true', SANDBOX / 'bin/systemctl')
     (SANDBOX / 'bin/ssh').write_text(
-        '#!/bin/sh\nhost=$2; shift 2\n'
+        '#!/bin/sh\nwhile [ "$1" != -- ]; do shift; done; host=$2; shift 2\n'
+        '[ $host != new ] || { echo Host key verification failed. >&2; '
+        'exit 255; }\n'
+        'echo "system-id greeting"; printf Welcome; echo Banner >&2\n'
         f'exec on "$host" {" ".join(PLAIN)} env '
-        '"SSH_CONNECTION=10.1.0.1 1 10.1.0.${host#h} 22" "$@"\n')
+        '"SSH_CONNECTION=10.1.0.1 1 10.1.0.${host#h} 22" sh -c "$*"\n')
     (SANDBOX / 'bin/ssh').chmod(0o755)
     for host in hosts:
         ctl(host, 'host-leave')
@@ -59,6 +64,7 @@ def test_site():
     cluster(first + ' --no-keys', 'leave --no-keys out', status=2)
     cluster('start h1 --switch dvs0', 'belongs to "enable"', status=2)
     cluster(first + ' h9', 'h9: ', status=1)
+    cluster(first + ' new', 'verification failed', '"ssh new" once', status=1)
     assert not file_of('h1', 'authority').exists()
 
     odd = '$(false);\'x'
@@ -95,6 +101,14 @@ def test_site():
     b.kill()
     for host in hosts[:3]:
         cluster('stop', host=host)
+
+
+def test_silent():
+    """The real ssh, at a port that takes connections and says nothing."""
+    with socket.create_server(('127.0.0.1', 0)) as silent:
+        host = f'ssh://127.0.0.1:{silent.getsockname()[1]}'
+        cluster(f'enable {host} --switch dvs0', 'timed out', 'the host is up',
+                status=1, host='')
 
 
 def test_steps():

@@ -21,19 +21,17 @@
 This module has what all others use: errors, messages and commands."""
 import os
 import re
-import shlex
 import subprocess
 import sys
 from pathlib import Path
 from typing import Optional, Union
 
-from tool import shorten
+from tool import Unavailable, shorten, ssh
 
 Word = Union[str, Path]
 Result = subprocess.CompletedProcess[str]
 
 SOCKET_DIR = Path('/run/pvrdma-vm')     # Of the unit pvrdma-vm@.
-SSH_FAILURE = 255
 
 # A port's name that is also an instance of a unit, without escapes.
 PORT_NAME = re.compile(r'[A-Za-z0-9_][A-Za-z0-9_.:-]{0,62}')
@@ -67,12 +65,10 @@ def run_on(host: str, *command: str, text_in: str = '') -> Result:
     """As run(), but by ssh at the destination 'host' unless that is empty."""
     if not host:
         return run(*command, text_in=text_in)
-    result = run('ssh', '--', host, shlex.join(['env', 'LC_ALL=C', *command]),
-                 text_in=text_in)
-    if result.returncode == SSH_FAILURE:
-        raise Error(f'{reason(result)}\nThe command needs SSH to {host}, as '
-                    "the user of the domain's libvirt")
-    return result
+    try:
+        return ssh.run(host, ['env', 'LC_ALL=C', *command], text_in)
+    except Unavailable as error:
+        raise Error(str(error)) from None
 
 
 def reason(result: Result) -> str:
