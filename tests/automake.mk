@@ -353,6 +353,7 @@ GUESTS = \
 	tests/vms/reverts.py \
 	tests/vms/inside/provider_tests.py \
 	tests/vms/inside/run_suite.py \
+	tests/attach/copies.py \
 	tests/attach/definitions.py \
 	tests/attach/domain-0.4.0.xml \
 	tests/attach/domain-0.5.0.xml \

@@ -466,8 +466,10 @@ dist_attach_DATA = \
 	utilities/ctl/attach/__init__.py \
 	utilities/ctl/attach/apparmor \
 	utilities/ctl/attach/commands.py \
+	utilities/ctl/attach/copies.py \
 	utilities/ctl/attach/devices.py \
 	utilities/ctl/attach/exposed.py \
+	utilities/ctl/attach/forward.py \
 	utilities/ctl/attach/hook.py \
 	utilities/ctl/attach/mark.py \
 	utilities/ctl/attach/nic.py \
@@ -480,6 +482,7 @@ dist_attach_DATA = \
 	utilities/ctl/attach/rules.py \
 	utilities/ctl/attach/undo.py \
 	utilities/ctl/attach/virsh.py \
+	utilities/ctl/attach/whereabouts.py \
 	utilities/ctl/attach/xmltree.py
 attach_SCRIPTS = utilities/qemu-hook
 attach_launchers = utilities/pvrdma-libvirt utilities/pvrdma-vm-unit

@@ -164,10 +164,11 @@ static const struct ctl_command_syntax own_commands[] = {
     { "cdi", 0, INT_MAX, "[PORT]...", pre_standalone, NULL, NULL, "--output=",
       RO },
     { "doctor", 0, 1, "[PORT]", pre_standalone, NULL, NULL, "", RO },
-    { "ping", 2, 2, "PORT DESTINATION", pre_standalone, NULL, NULL, "", RO },
+    { "ping", 2, 2, "PORT DESTINATION", pre_standalone, NULL, NULL, "--host=",
+      RO },
     { "qemu-check", 0, 1, "[PROGRAM]", pre_standalone, NULL, NULL, "", RO },
     { "status", 0, 0, "", pre_standalone, NULL, NULL, "", RO },
-    { "top", 0, 1, "[PORT]", pre_standalone, NULL, NULL, "", RO },
+    { "top", 0, 1, "[PORT]", pre_standalone, NULL, NULL, "--host=", RO },
     /* These two change two databases; main() runs them. */
     { "host-join", 1, INT_MAX, "REMOTE...", pre_standalone, NULL, NULL,
       "--switch=,--name=,--ip=", RW },

@@ -96,7 +96,7 @@ def changes(host, line):
     return real['changed']
 
 
-@case('remote', 'libvirt - vm-attach reaches a host that may not define',
+@case('remote', 'libvirt - the commands reach a host that may not define',
       after='join')
 def remote(bed):
     h1, h2 = bed.h1, bed.h2
@@ -114,8 +114,17 @@ def remote(bed):
         want('far-vm-s' in h2.sh('ovs-vsctl list-ports dvs0'), 'no port')
         want(not changes(h1, attach), 'a change')
         h1.refuses(attach + ' vlan=7', 'other settings')
-        h2.sh(DETACH + shlex.quote(name))
-        h1.sh('pvrdma-ctl --wait=hosts --if-exists port-del dvs0 far-vm-s')
+
+        # On h1 the port only stands by, and is down.
+        said = h1.sh('pvrdma-ctl ping far-vm-s 10.0.0.9')
+        want('is on host h2' in said and 'by memcpy' in said, said)
+        want_same(json.loads(h1.sh('pvrdma-ctl -f json top far-vm-s '
+                                   '--interval=100 2>/dev/null')), [])
+        h1.refuses('pvrdma-ctl ping --host h1 far-vm-s 10.0.0.9', 'is down')
+        h1.refuses('pvrdma-ctl --host=h2 top nix', 'no pvrdma port named nix')
+
+        h1.sh(f'{DETACH} --host h2 {shlex.quote(name)}')
+        want_same([h2.xml(name), h1.sh('pvrdma-ctl export')], [before, export])
 
 
 @case('undo', 'libvirt - vm-detach takes back all, and nothing else',

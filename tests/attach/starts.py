@@ -54,7 +54,7 @@ def hook(bed):
             save_and_restore(h1)
 
         # A clone neither shares the device, nor stops it, nor takes the port.
-        h1.define(re.sub('<uuid>.*', '', h1.xml('vm'))
+        h1.define(re.sub('<uuid>.*|<mac .*', '', h1.xml('vm'))
                   .replace('<name>vm', '<name>copy'))
         h1.refuses('virsh start copy', 'is a copy', 'vm-attach dvs0 copy')
         h1.refuses(ATTACH + 'copy --port vm', 'belongs to the domain')

@@ -243,7 +243,9 @@ class Reader:
                           **h1.guest_parts('vm1')) as before:
             log = self.use_and_move()
             self.type_through('vm-detach')
-            want(h1.xml('vm1') == before, f'{before} is now {h1.xml("vm1")}')
+            after = h2.xml('vm1')
+            h2.sh('virsh undefine vm1')
+            want(after == before, f'{before} is now {after}')
             want('vm1' not in h1.sh('pvrdma-ctl export'), 'the port is left')
         want(not self.commands, f'nobody has typed {self.commands}')
         return log

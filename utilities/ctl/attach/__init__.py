@@ -5,12 +5,15 @@
     commands.py   vm-attach and vm-detach, which pvrdma-ctl hands over
       port.py       the port, through pvrdma-ctl
       remote.py     vm-attach --host
+      copies.py     clones, and restored domains
+      whereabouts.py  the host that has a port
       rules.py      what a port needs on a bridge with OpenFlow rules
       nic.py        the NIC that stands for the port in those rules
       virsh.py      the domain and its QEMU
       placement.py  the device's place on the PCI bus
       ram.py        what shared RAM costs
       undo.py       what "pvrdma-vm --print libvirt" changed, and the way back
+    forward.py    top and ping for a port of another host
     hook.py       libvirt's hook
       devices.py    starts and stops pvrdma-vm; also for Proxmox's hookscript
       owner.py      who may open its sockets

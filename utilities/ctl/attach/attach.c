@@ -15,6 +15,7 @@
 #include <unistd.h>
 
 #include "base/installed.h"
+#include "ctl/base/probe.h"
 #include "ctl/base/pvctl-options.h"
 #include "openvswitch/dynamic-string.h"
 #include "socket-util.h"
@@ -22,6 +23,8 @@
 #include "util.h"
 
 #define PROGRAM "pvrdma-libvirt"
+#define NO_FORWARDING "PVRDMA_NO_FORWARDING"    /* forward.py sets it. */
+#define AGENT_TIMEOUT_MS 3000
 
 static void
 refuse_company(struct ctl_context *ctx)
@@ -35,9 +38,9 @@ const struct ctl_command_syntax attach_commands[] = {
     { "qemu-build", 0, 0, "", refuse_company, NULL, NULL,
       "--output=,--patches=,--ccache=", RO },
     { "vm-attach", 0, INT_MAX, "SWITCH DOMAIN [SETTING]...", refuse_company,
-      NULL, NULL, "--connect=,--port=,--slot=,--host=", RW },
+      NULL, NULL, "--connect=,--port=,--slot=,--host=,--take-over", RW },
     { "vm-detach", 0, INT_MAX, "[SWITCH] DOMAIN", refuse_company, NULL, NULL,
-      "--connect=,--port=,--if-exists", RW },
+      "--connect=,--port=,--host=,--if-exists", RW },
     { NULL, 0, 0, NULL, NULL, NULL, NULL, NULL, RO },
 };
 
@@ -104,23 +107,15 @@ attach_ask(const char *question, int timeout_ms, struct svec *lines)
     return WIFEXITED(status) ? WEXITSTATUS(status) : -1;
 }
 
-/* Becomes PROGRAM if 'argv[command]' is one of attach_commands[].  'argv' is
- * the command line as it was typed. */
-void
-attach_exec_if_named(char *const argv[], int command)
+/* Becomes PROGRAM, for the command 'argv[command]'.  Returns a malloc()ed
+ * message if it cannot. */
+static char *
+exec_program(char *const argv[], int command)
 {
-    const struct ctl_command_syntax *syntax = attach_commands;
     struct svec words = SVEC_EMPTY_INITIALIZER;
 
-    while (syntax->name
-           && !nullable_string_is_equal(syntax->name, argv[command])) {
-        syntax++;
-    }
-    if (!syntax->name) {
-        return;
-    }
     svec_add_nocopy(&words, attach_find_program());
-    svec_add(&words, syntax->name);
+    svec_add(&words, argv[command]);
     if (pvctl_wants_json()) {
         svec_add(&words, "--json");
     }
@@ -133,6 +128,66 @@ attach_exec_if_named(char *const argv[], int command)
     }
     svec_terminate(&words);
     execv(words.names[0], words.names);
-    ctl_fatal("%s: %s; install ovs-pvrdma completely, with Python 3",
-              words.names[0], ovs_strerror(errno));
+
+    char *error = xasprintf("%s: %s; install ovs-pvrdma completely, with "
+                            "Python 3", words.names[0], ovs_strerror(errno));
+    svec_destroy(&words);
+    return error;
+}
+
+/* Does this host's agent have 'port', other than for a VM that may come? */
+static bool
+is_here(const char *port)
+{
+    struct json *words = json_array_create_2(
+        json_string_create("--format=json"), json_string_create(port));
+    char *params = json_to_string(words, 0);
+    struct probe show;
+
+    probe_start_appctl(&show, "ovs-pvrdmad", "pvrdma/show", params);
+    probe_run(&show, 1, AGENT_TIMEOUT_MS);
+    probe_parse_text(&show, JSON_ARRAY);
+
+    const struct json *row = probe_get_element(show.result, 0);
+    bool here = row && !probe_get(row, "standby", JSON_TRUE);
+    probe_uninit(&show);
+    json_destroy(words);
+    free(params);
+    return here;
+}
+
+/* For "top" and "ping": becomes PROGRAM if the command is for another host. */
+static void
+forward(char *const argv[], int command)
+{
+    const char *port = NULL;
+
+    for (int i = 1; argv[i]; i++) {
+        if (!strcmp(argv[i], "--host")
+            || !strncmp(argv[i], "--host=", strlen("--host="))) {
+            ctl_fatal("%s", exec_program(argv, command));
+        } else if (i > command && !port && argv[i][0] != '-') {
+            port = argv[i];
+        }
+    }
+    if (port && !getenv(NO_FORWARDING) && !is_here(port)) {
+        free(exec_program(argv, command));      /* Else the agent answers. */
+    }
+}
+
+/* Becomes PROGRAM if that runs 'argv[command]'.  'argv' is the command line as
+ * it was typed. */
+void
+attach_exec_if_named(char *const argv[], int command)
+{
+    if (nullable_string_is_equal("top", argv[command])
+        || nullable_string_is_equal("ping", argv[command])) {
+        forward(argv, command);
+    }
+    for (const struct ctl_command_syntax *syntax = attach_commands;
+         syntax->name; syntax++) {
+        if (nullable_string_is_equal(syntax->name, argv[command])) {
+            ctl_fatal("%s", exec_program(argv, command));
+        }
+    }
 }

@@ -10,7 +10,7 @@
  * They are sequences of calls of other programs, so the Python program
  * pvrdma-libvirt runs them.  The first two are the package in this folder,
  * whose map is in __init__.py, the third is monitoring/bundle.py, and the last
- * is ctl/qemu.
+ * is ctl/qemu.  The package also takes "top" and "ping" to another host.
  *
  * Place: pvrdma-ctl.c, and the doctor. */
 

@@ -11,14 +11,16 @@ import json
 import shlex
 import signal
 from pathlib import Path
-from typing import NoReturn, Sequence, cast
+from typing import NoReturn, Optional, Sequence, cast
 from xml.dom.minidom import Element, Node
 
-from . import PORT_NAME, Error, complain, mark, printable, reason, run, undo
-from . import nic, placement, ram, remote, xmltree
+from tool import ssh
+
+from . import Error, complain, mark, printable, reason, run, undo
+from . import copies, nic, placement, ram, remote, whereabouts, xmltree
 from .port import Denied, Port, find_setting, name_for, this_host
 from .rules import Rules
-from .virsh import Domain, check_machine
+from .virsh import Domain, NoDomain, check_machine
 
 HOOK = Path('/etc/libvirt/hooks/qemu.d/ovs-pvrdma')
 REHEARSAL_MAC = '02:00:00:00:00:00'     # Until the agent has made the port.
@@ -39,12 +41,16 @@ def parse(command: str, words: list[str]) -> argparse.Namespace:
     add('--port', metavar='NAME', help="the port's name (the domain's)")
     add('--dry-run', action='store_true', help='print what would change')
     add('--json', action='store_true', help=argparse.SUPPRESS)
+    add('--host', type=ssh.localize, default='',
+        help="the domain's host, as ssh names it")
+    add('--end-traffic', action='store_true',
+        help='delete or take over the port even while it is in use')
+    parser.set_defaults(take_over=False)
     if command == 'vm-attach':
         add('--slot', help='the PCI slot (a free one, from 0x10 on)')
-        add('--host', help="the domain's host, as ssh names it (this one)")
+        add('--take-over', action='store_true',
+            help='replace the domain that has the port')
     else:
-        add('--end-traffic', action='store_true',
-            help='delete the port even while it is in use')
         add('--if-exists', action='store_true',
             help='accept a domain without the device')
 
@@ -54,6 +60,8 @@ def parse(command: str, words: list[str]) -> argparse.Namespace:
     if '--' in after:
         parser.error('no other command can follow this one')
     options.ctl = before + [word for word in after if word.startswith('--')]
+    if command == 'vm-attach' and options.end_traffic:
+        options.ctl.append('--end-traffic')
     rest = [word for word in after if not word.startswith('--')]
     options.settings = [word for word in rest if '=' in word]
     names = [word for word in rest if '=' not in word]
@@ -99,15 +107,41 @@ def difference(old: Element, new: Element) -> list[str]:
     return [line for line in list(lines)[2:] if not line.startswith('@@')]
 
 
+def may_delete(port: Port, options: argparse.Namespace,
+               is_saved: bool = False) -> bool:
+    """Explains why not, if not."""
+    try:
+        in_use = port.is_in_use()
+    except Denied:
+        warn(f"{port.title} stays, because this host's role may not delete "
+             'it.  When the VM is down, run this on a server of the '
+             "cluster's database:\n    pvrdma-ctl port-del "
+             + shlex.join([port.switch, port.name]))
+        return False
+    if (in_use or is_saved) and not options.end_traffic:
+        words = ['pvrdma-ctl', 'vm-detach', port.switch, options.domain,
+                 '--port', port.name]
+        words += ['--host', options.host] * bool(options.host)
+        warn(f'{port.title} stays, because '
+             + ('the saved VM needs it' if is_saved
+                else 'it is in use, or a VM that was saved on it has not run '
+                'since')
+             + f'; shut the VM down and give "{shlex.join(words)}", or give '
+             '--end-traffic')
+        return False
+    return True
+
+
 class Command:
-    def __init__(self, bindir: Path, options: argparse.Namespace) -> None:
+    def __init__(self, bindir: Path, options: argparse.Namespace,
+                 domain: Domain) -> None:
         self.bindir = bindir
         self.options = options
         self.lines: list[str] = []      # For the standard output.
         self.changes = True
         self.displacement = ''          # Why the best place is not free.
         self.losses: list[str] = []     # What the device costs the VM.
-        self.domain = Domain(options.connect, options.domain)
+        self.domain = domain
         self.root = self.domain.read()
         self.mark = mark.read(self.root)
 
@@ -115,7 +149,6 @@ class Command:
         self.is_clone = bool(self.mark
                              and self.mark.domain != self.domain.uuid)
         switch = options.switch
-        name = name_for(self.domain.name, options.port)
         if self.mark and not self.is_clone:
             if (switch not in ('', self.mark.switch)
                     or options.port not in (None, self.mark.port)):
@@ -123,12 +156,9 @@ class Command:
                             f'{self.mark.port} of switch {self.mark.switch}; '
                             'name that port.  A VM that can migrate has only '
                             'one, so vm-detach must precede a change')
-            switch, name = self.mark.switch, self.mark.port
-        if not PORT_NAME.fullmatch(name):
-            raise Error(f'"{name}" cannot name the port of a domain; give '
-                        '--port a name of letters, digits, "_", "." and "-"')
+            switch = self.mark.switch
+        name = copies.port_name(options, domain, self.mark)
         self.port = Port(bindir, options.ctl, switch, name, self.domain.uuid)
-        self.title = f'port {name} of switch {switch}'
 
     def without_device(self) -> tuple[Element, bool]:
         """Returns the present definition less vm-attach's changes, and whether
@@ -147,7 +177,8 @@ class Command:
                          text_in=xmltree.to_text(before))
             lines = reason(result).splitlines()
             if not result.returncode:
-                self.displacement = refusal.partition(';')[0]
+                if refusal:
+                    self.displacement = placement.obstacle(self.root)
                 self.losses = [f'{text[0].upper()}{text[1:]}.'
                                for tag, _, text in (line.partition(': ')
                                                     for line in lines)
@@ -181,22 +212,25 @@ class Command:
     def attach_new_port(self, rules: Rules) -> None:
         host = this_host()
         self.port.check_switch(host)
+        copies.prepare_new_port(rules, self.mark)
         settings = self.port.complete(rules.complete(), host)
-        stored = self.port.rehearse(settings)
+        words = self.port.addition(settings)
+        stored = self.port.rehearse(words)
         trial = self.with_device(settings, f'--mac={REHEARSAL_MAC}')
         if self.options.dry_run:
-            self.lines += [f'+{self.title}: {stored}'] + [
+            self.lines += [f'+{self.port.title}: {stored}'] + [
                 line.replace(REHEARSAL_MAC, 'MAC')
                 for line in difference(self.root, trial)]
             return
         try:
-            self.port.add(settings)
+            self.port.commit(words)
+            stored = self.port.settings()       # Its address may differ.
             self.domain.define(self.with_present_port())
         except BaseException:
             self.port.take_back()
             raise
         self.lines.append(f'Domain {self.domain.name} has the new '
-                          f'{self.title}: {stored}')
+                          f'{self.port.title}: {stored}')
 
     def attach_old_port(self, rules: Rules) -> None:
         rules.check_port()
@@ -207,8 +241,8 @@ class Command:
             self.lines += lines
         else:
             self.domain.define(root)
-            self.lines.append(f'Domain {self.domain.name} has {self.title}, '
-                              'which keeps its settings.')
+            self.lines.append(f'Domain {self.domain.name} has '
+                              f'{self.port.title}, which keeps its settings.')
 
     def attach(self) -> None:
         check_machine(self.root)
@@ -219,9 +253,10 @@ class Command:
         elif owner in ('', self.domain.uuid):
             self.attach_old_port(rules)
         else:
-            raise Error(f'{self.title} belongs to the domain with UUID '
-                        f'{owner}; give --port another name, or, if that '
-                        'domain is gone, delete the port with "port-del"')
+            with copies.taking_over(rules, self.mark, owner):
+                if not self.options.dry_run:
+                    self.attach_old_port(rules)
+            self.changes = True
         if (self.domain.is_running or self.domain.is_saved) and (
                 not self.mark or self.is_clone):
             self.lines.append(
@@ -240,27 +275,6 @@ class Command:
                  'domain; install the package ovs-pvrdma, or copy that file '
                  'from the installation, and reload libvirtd')
 
-    def may_delete_port(self) -> bool:
-        """Explains why not, if not."""
-        try:
-            in_use = self.port.is_in_use()
-        except Denied:
-            warn(f"{self.title} stays, because this host's role may not "
-                 'delete it.  When the VM is down, run this on a server of '
-                 "the cluster's database:\n    pvrdma-ctl port-del "
-                 + shlex.join([self.port.switch, self.port.name]))
-            return False
-        if (in_use or self.domain.is_saved) and not self.options.end_traffic:
-            warn(f'{self.title} stays, because '
-                 + ('the saved VM needs it' if self.domain.is_saved
-                    else 'it is in use, or a VM that was saved on it has not '
-                    'run since')
-                 + f'; shut the VM down and give "pvrdma-ctl vm-detach '
-                 f'{shlex.join([self.port.switch, self.domain.name])} --port '
-                 f'{self.port.name}", or give --end-traffic')
-            return False
-        return True
-
     def detach(self) -> None:
         is_own = (bool(self.port.switch)
                   and self.port.owner() == self.domain.uuid)
@@ -271,14 +285,15 @@ class Command:
             raise Error(f'domain {self.domain.name} has no device from '
                         'vm-attach; "virsh edit" removes one that was added '
                         'by hand')
-        deletes = is_own and self.may_delete_port()
+        deletes = is_own and may_delete(self.port, self.options,
+                                        self.domain.is_saved)
         self.changes = deletes or bool(self.mark)
         root, stays_shared = self.without_device()
         if stays_shared:
             warn(f'the RAM of domain {self.domain.name} stays shared, since '
                  'a device that was added later needs that')
         if self.options.dry_run:
-            self.lines += [f'-{self.title}'] * deletes
+            self.lines += [f'-{self.port.title}'] * deletes
             self.lines += difference(self.root, root)
             return
         if self.mark:
@@ -289,16 +304,86 @@ class Command:
                    else '.'))
         if deletes:
             self.port.delete()
-            self.lines.append(f'Deleted {self.title}.')
+            self.lines.append(f'Deleted {self.port.title}.')
 
 
-def run_here(bindir: Path, name: str,
-             options: argparse.Namespace) -> tuple[bool, list[str]]:
-    command = Command(bindir, options)
-    if name == 'vm-attach':
-        command.attach()
-    else:
+def find_defined_ports(bindir: Path,
+                       options: argparse.Namespace) -> list[Port]:
+    """Returns the ports that vm-attach may have defined for the name of a
+    domain that is not at hand."""
+    wanted = Port(bindir, options.ctl, options.switch,
+                  name_for(options.domain, options.port), '')
+    ports = [wanted.sibling(place.switch, wanted.name)
+             for place in whereabouts.find(wanted)]
+    for port in ports:
+        port.domain = port.owner() or ''
+    return [port for port in ports if port.domain]
+
+
+def follow_port(port: Port, options: argparse.Namespace) -> Optional[Domain]:
+    """Returns the port's domain, or None if the port's host has it no more.
+    Stores host and port in 'options'."""
+    holder = whereabouts.holder(port)
+    if not holder:
+        raise Error(f'{port.title} is on no live host, so its domain cannot '
+                    'be found; name its host with --host, or if it is gone '
+                    'give "pvrdma-ctl port-del '
+                    f'{shlex.join([port.switch, port.name])}"')
+    if holder != this_host(options.host):
+        there = whereabouts.destination(port, holder)
+        if options.host:
+            raise Error(f'{options.host} has no domain "{options.domain}", '
+                        f'and {port.title} is on {there}; give --host '
+                        f'{there}')
+        options.host = there
+    options.switch, options.port = port.switch, port.name
+    try:
+        domain = Domain(options.connect, port.domain, options.host)
+    except NoDomain:
+        return None
+    if domain.name != options.domain:
+        raise Error(f'{port.title} belongs to domain {domain.name} of '
+                    f'{domain.libvirt}; name that domain')
+    return domain
+
+
+def detach(bindir: Path,
+           options: argparse.Namespace) -> tuple[bool, list[str]]:
+    """Finds a domain of another host by its port, and deletes the port of a
+    domain that was undefined."""
+    try:
+        domain: Optional[Domain] = Domain(options.connect, options.domain,
+                                          options.host)
+    except NoDomain:
+        ports = find_defined_ports(bindir, options)
+        if not ports and options.if_exists:
+            return False, []
+        if not ports:
+            raise
+        if len(ports) > 1:
+            raise Error(f'several switches have a port {ports[0].name}; name '
+                        'the switch before the domain') from None
+        port = ports[0]
+        domain = follow_port(port, options)
+    if domain:
+        command = Command(bindir, options, domain)
         command.detach()
+        return command.changes, command.lines
+
+    if not may_delete(port, options):
+        return False, []
+    if options.dry_run:
+        return True, ['-' + port.title]
+    port.delete()
+    return True, [f'Deleted {port.title}, whose domain is no longer defined.']
+
+
+def attach(bindir: Path,
+           options: argparse.Namespace) -> tuple[bool, list[str]]:
+    if options.host:
+        return remote.attach(bindir, options)
+    command = Command(bindir, options, Domain(options.connect, options.domain))
+    command.attach()
     return command.changes, command.lines
 
 
@@ -308,9 +393,8 @@ def main(bindir: Path, name: str, words: list[str]) -> int:
         signal.signal(number, signal.default_int_handler)
     try:
         options = parse(name, words)
-        changes, lines = (remote.attach(bindir, options)
-                          if vars(options).get('host')
-                          else run_here(bindir, name, options))
+        changes, lines = (attach if name == 'vm-attach' else detach)(bindir,
+                                                                     options)
     except (Error, OSError) as error:
         complain('pvrdma-ctl', f'{name}: {error}')
         return 1

@@ -72,7 +72,8 @@ def main(bindir: Path, operation: str, timeout_s: float,
         else:
             raise Error(f'domain {name} is a copy of the domain that has port '
                         f'{own.port}; give it a port of its own with '
-                        f'"{attach} ip=...", or none with vm-detach')
+                        f'"{attach}", or none with vm-detach.  If it replaces '
+                        'that domain, add --take-over')
     except (Error, OSError) as error:
         complain('ovs-pvrdma', str(error))
         return 1

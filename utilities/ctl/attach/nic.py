@@ -31,14 +31,17 @@ class Nic(NamedTuple):
         return xmltree.get(self.element, path, attribute)
 
 
+def lasting_name(uuid: str, mac: str) -> str:
+    return 'tap' + hashlib.sha256((uuid + mac).encode()).hexdigest()[:12]
+
+
 def of_root(root: Element) -> list[Nic]:
     nics = []
     for element in xmltree.find_all(root, 'devices/interface'):
         mac = xmltree.get(element, 'mac', 'address').lower()
         tap = xmltree.get(element, 'target', 'dev')
         if GENERATED_TAP.fullmatch(tap):
-            key = xmltree.get(root, 'uuid') + mac
-            tap = 'tap' + hashlib.sha256(key.encode()).hexdigest()[:12]
+            tap = lasting_name(xmltree.get(root, 'uuid'), mac)
         nics.append(Nic(element, mac, tap))
     return nics
 

@@ -31,6 +31,14 @@ def present_slot(domain: Element) -> Optional[str]:
     return None
 
 
+def obstacle(domain: Element) -> str:
+    """Returns what keeps the first of choices() from working, if a later one
+    works."""
+    present = present_slot(domain)
+    return (f'PCI slot {present} is taken' if present
+            else 'a controller has the PCI buses of the root port')
+
+
 def choices(domain: Element, wanted_slot: Optional[str]) -> list[list[str]]:
     """Returns the options to try, the best first.  The present slot is taken
     if libvirt has given it to a later disk."""

@@ -4,6 +4,7 @@
 
 A port that vm-attach has defined has the domain's UUID in its external_ids.
 Any other port is the operator's, and is neither changed nor deleted."""
+import copy
 import json
 import re
 import shlex
@@ -50,11 +51,11 @@ def ask_switch(*words: str, host: str = '') -> list[dict[str, Any]]:
     return rows(result)
 
 
-def this_host() -> str:
-    """Returns the name that the agent gives this host."""
-    ids = ask_switch('list', 'Open_vSwitch')[0]['external_ids']
+def this_host(host: str = '') -> str:
+    """Returns the name that the agent gives this host, or run_on()'s."""
+    ids = ask_switch('list', 'Open_vSwitch', host=host)[0]['external_ids']
     return str(ids.get('system-id') or ids.get('hostname')
-               or socket.gethostname())
+               or host or socket.gethostname())
 
 
 def name_for(domain: str, wish: Optional[str]) -> str:
@@ -92,6 +93,15 @@ class Port:
         self.switch = switch
         self.name = name
         self.domain = domain
+
+    @property
+    def title(self) -> str:
+        return f'port {self.name} of switch {self.switch}'
+
+    def sibling(self, switch: str, name: str) -> 'Port':
+        other = copy.copy(self)
+        other.switch, other.name = switch, name
+        return other
 
     def attempt(self, *words: str) -> Result:
         return run(*self.command, *words)
@@ -238,21 +248,23 @@ class Port:
                 'Port', f'{self.switch}/{self.name}',
                 f'external_ids:{OWNER_KEY}={self.domain}']
 
-    def rehearse(self, settings: Sequence[str]) -> str:
-        """Returns the settings as the database would store them."""
-        words = self.addition(settings)
+    def settings(self, *trial: str) -> str:
+        return str(self.definitions('port', *trial)[self.name]['settings'])
+
+    def rehearse(self, words: Sequence[str]) -> str:
+        """Returns the settings that the commands 'words' would store."""
         try:
-            return str(self.definitions('port', *words)[self.name]['settings'])
+            return self.settings(*words)
         except Denied:
             raise Error("this host's role may not define ports.  Run this on "
                         "a server of the cluster's database, and then repeat "
                         'the command here:\n'
                         f'    pvrdma-ctl --wait {shlex.join(words)}') from None
 
-    def add(self, settings: Sequence[str]) -> None:
-        """Defines the port, and waits for the hosts.  That another host is
-        late is only a warning."""
-        result = self.attempt('--wait=hosts', *self.addition(settings))
+    def commit(self, words: Sequence[str]) -> None:
+        """Runs the commands that give the domain the port, and waits for the
+        hosts.  That another host is late is only a warning."""
+        result = self.attempt('--wait=hosts', *words)
         if result.returncode and not (
                 self.owner() == self.domain and 'realised'
                 == self.definitions('port')[self.name]['state']):
@@ -269,7 +281,7 @@ class Port:
             '--dry-run', '--end-traffic', 'port-del', self.switch, self.name))
 
     def take_back(self) -> None:
-        """Deletes the port if add() has made it."""
+        """Deletes the port if commit() has made it."""
         try:
             if self.owner() == self.domain:
                 self.delete()

@@ -3,14 +3,14 @@
 """vm-attach --host: the port is defined here, and the domain edited there.
 
 So the other host needs no right to define.  It is trusted with nothing but the
-names of its domain and of itself, and with its own bridge and NICs."""
+names of its domains and of itself, and with its own bridge and NICs."""
 import argparse
 import json
 import re
 from pathlib import Path
 
-from . import PORT_NAME, Error, complain, mark, reason, run_on
-from .port import Port, ask_switch, name_for
+from . import Error, complain, copies, mark, reason, run_on
+from .port import Port, this_host
 from .rules import Rules
 from .virsh import Domain
 
@@ -40,29 +40,34 @@ def attach(bindir: Path,
     """Returns whether something changes, and the lines of the output."""
     domain = Domain(options.connect, options.domain, options.host)
     own = mark.read(domain.read())
-    name = name_for(domain.name, options.port or (
-        own.port if own and own.domain == domain.uuid else None))
-    if not (PORT_NAME.fullmatch(name)
-            and re.fullmatch('[0-9a-f][0-9a-f-]{35}', domain.uuid)):
-        raise Error(f'"{name}" cannot name the port of domain {domain.uuid}; '
-                    'give --port a name of letters, digits, "_", "." and "-"')
-    port = Port(bindir, options.ctl, options.switch, name, domain.uuid)
+    if not re.fullmatch('[0-9a-f][0-9a-f-]{35}', domain.uuid):
+        raise Error(f'{options.host} gives "{domain.uuid}" as the UUID of '
+                    f'domain {domain.name}; check its virsh')
+    port = Port(bindir, options.ctl, options.switch,
+                copies.port_name(options, domain, own), domain.uuid)
     rules = Rules(options, domain, port)
-    if port.owner() is not None:
+    device = f'+the device of domain {domain.name}'
+    owner = port.owner()
+    if owner in ('', domain.uuid):
         rules.check_port()
         return attach_there(options, domain, port)
+    if owner:
+        with copies.taking_over(rules, own, owner):
+            if options.dry_run:
+                return True, [*rules.lines, device]
+            rules.check_port()
+            return True, rules.lines + attach_there(options, domain, port)[1]
 
-    ids = ask_switch('list', 'Open_vSwitch', host=options.host)[0]
-    host = str(ids['external_ids'].get('system-id', ''))
+    host = this_host(options.host)
     port.check_switch(host)
-    settings = port.complete(rules.complete(), host)
-    line = f'port {name} of switch {port.switch}: {port.rehearse(settings)}'
+    copies.prepare_new_port(rules, own)
+    words = port.addition(port.complete(rules.complete(), host))
+    stored = port.rehearse(words)
     if options.dry_run:
-        return True, ['+' + line, f'+the device of domain {domain.name}',
-                      *rules.lines]
+        return True, [f'+{port.title}: {stored}', device, *rules.lines]
     try:
-        port.add(settings)
-        return True, ['Defined ' + line, *rules.lines,
+        port.commit(words)
+        return True, [f'Defined {port.title}: {port.settings()}', *rules.lines,
                       *attach_there(options, domain, port)[1]]
     except BaseException:
         port.take_back()

@@ -64,6 +64,7 @@ class Rules:
         words = [f'--{name}={value}' for name in (
             'host', 'connect', 'port', 'slot')
             if (value := getattr(self.options, name))]
+        words += ['--take-over'] * self.options.take_over
         return '\n    ' + shlex.join([
             'pvrdma-ctl', *self.options.ctl, 'vm-attach', *words,
             self.port.switch, self.domain.name, *self.options.settings, *more])

@@ -77,11 +77,51 @@ def step(element: Element) -> str:
     return f'{element.tagName}[{identity}]' if identity else element.tagName
 
 
-def lookup(domain: Element, path: str) -> Optional[Element]:
+def find_own_nic(mark: Mark, domain: Element) -> Optional[Element]:
+    """Returns the device's vmxnet3, which has the device's alias or shares the
+    slot of its guard."""
+    def has_alias(element: Element, suffix: str) -> bool:
+        return any(xmltree.get(element, 'alias', 'name')
+                   == f'ua-{one.get("id")}-{suffix}'
+                   for one in mark.records('option'))
+
+    def slot(element: Element) -> list[str]:
+        return [xmltree.get(element, 'address', key)
+                for key in ('bus', 'slot')]
+
+    slots = [slot(one)
+             for one in xmltree.find_all(domain, 'devices/controller')
+             if has_alias(one, 'guard')]
+    return next((one for one in xmltree.find_all(domain, 'devices/interface')
+                 if has_alias(one, 'nic') or slot(one) in slots), None)
+
+
+def find_new_macs(mark: Mark, domain: Element) -> dict[str, str]:
+    """Returns the present step() of each NIC in 'mark' that has another MAC by
+    now, as in a clone, by its former step()."""
+    nics = xmltree.find_all(domain, 'devices/interface')
+    steps = {}
+    for change in mark.records('added') + mark.records('set'):
+        match = re.fullmatch(r'devices/(interface\[.*\])(/.*)?',
+                             change.get('path', ''))
+        if not match or match[1] in map(step, nics):
+            continue
+
+        # Of any other NIC, only the tap's name was changed.
+        found = find_own_nic(mark, domain) if match[2] != '/target' else next(
+            (one for one in nics
+             if xmltree.get(one, 'target', 'dev') == change.get('to')), None)
+        if found:
+            steps[match[1]] = step(found)
+    return steps
+
+
+def lookup(domain: Element, path: str,
+           new_steps: dict[str, str]) -> Optional[Element]:
     found: Optional[Element] = domain
     for name in path.split('/'):
         found = next((child for child in xmltree.elements(found)
-                      if step(child) == name), None)
+                      if step(child) == new_steps.get(name, name)), None)
     return found
 
 
@@ -146,10 +186,11 @@ def revert(mark: Mark, domain: Element) -> bool:
     stays_shared = any(str(count) == one.get('count')
                        for one in mark.records('sharers')
                        for count in range(count_sharers(domain)))
+    steps = find_new_macs(mark, domain)
 
     def located(tag: str) -> list[tuple[Element, dict[str, str]]]:
         return [(element, change) for change in mark.records(tag)
-                if (element := lookup(domain, change.get('path', '')))
+                if (element := lookup(domain, change.get('path', ''), steps))
                 and not (stays_shared and change['path'].startswith(RAM))]
 
     # Reverting an attribute may change a path.

@@ -18,6 +18,10 @@ QEMU_TYPES = {'-device': ('vfio-user-pci', 'vmxnet3', 'vhost-user-fs-pci'),
               '-object': ('qtest',), '-netdev': ('user',)}
 
 
+class NoDomain(Error):
+    """libvirt answers, and has no such domain."""
+
+
 class Domain:
     def __init__(self, uri: Optional[str], name: str,
                  host: str = '') -> None:
@@ -29,16 +33,19 @@ class Domain:
             raise Error(f'libvirt does not answer: {reason(result)}\n'
                         'Start libvirtd, or name another with --connect')
         self.uri = result.stdout.strip()
+        self.libvirt = self.uri + f' on {host}' * bool(host)
         if urlsplit(self.uri).hostname:
             raise Error(f'{self.uri} is on another host, whose QEMU and ports '
                         'cannot be checked from here; run this command '
                         'there, or give --host')
 
         result = self.virsh('dominfo', f'--domain={name}')
+        if result.returncode and self.has_sibling(name):
+            raise Error(f'domain {name} cannot be read: {reason(result)}')
         if result.returncode:
-            raise Error(f'{self.uri} has no domain "{name}"; "virsh list '
-                        '--all" shows its domains, and --connect names '
-                        'another libvirt')
+            raise NoDomain(f'{self.libvirt} has no domain "{name}"; "virsh '
+                           'list --all" shows its domains, and --connect '
+                           'names another libvirt')
         info = dict(re.findall(r'(?m)^([\w ]+): +(.*)', result.stdout))
         self.name, self.uuid = info['Name'], info['UUID']
         self.is_running = info['State'] != 'shut off'
@@ -55,6 +62,14 @@ class Domain:
         except OSError as error:
             raise Error(f'virsh: {error.strerror}; install it (Debian: '
                         'libvirt-clients)') from None
+
+    def has_sibling(self, uuid: str) -> bool:
+        """Does the same libvirt have the domain 'uuid'?"""
+        result = self.virsh('list', '--all', '--uuid')
+        if result.returncode:
+            raise Error(f'{self.libvirt} does not list its domains: '
+                        f'{reason(result)}\nRestart libvirtd')
+        return uuid.lower() in result.stdout.split()
 
     def is_of_system(self) -> bool:
         return urlsplit(self.uri).path == '/system'

@@ -39,7 +39,7 @@ usage: %s [OPTIONS] COMMAND [ARG...] [-- COMMAND [ARG...]]...\n\
 \n\
 At a glance:\n\
   status                      print the cluster's faults, and a summary\n\
-  top [--interval=MS] [PORT]  print this host's traffic, and its arrays\n\
+  top [--interval=MS] [PORT]  print the traffic of this host, or of a port\n\
   allow-stale PORT            let a reverted VM of this host reach arrays\n\
   allow-stuck PORT            let a VM move to a QEMU that it cannot leave\n\
   ping [--array-port=N] PORT DESTINATION\n\

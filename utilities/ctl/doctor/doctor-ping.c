@@ -144,8 +144,8 @@ doctor_ping_main(int argc, char *argv[], const char *db)
         }
     }
     if (n_names != 2) {
-        ctl_fatal("ping: the arguments are a port of this host, and an "
-                  "address or another port");
+        ctl_fatal("ping: the arguments are a port, and an address or another "
+                  "port");
     }
 
     int status = doctor_run(argv[0], db, ping, words);
