@@ -11,8 +11,10 @@
 #include "common/nqn.h"
 #include "openvswitch/dynamic-string.h"
 #include "openvswitch/shash.h"
+#include "ovsdb/pvrdma-idl.h"
 #include "smap.h"
 #include "util.h"
+#include "wire/port-msg-vm.h"
 
 const char *const nqn_right_keys[N_NQN_RIGHTS] = {
     [NQN_DECLARED] = "host-nqns/",
@@ -94,20 +96,80 @@ skip(const char *key, enum nqn_right right)
     return strncmp(key, nqn_right_keys[right], n) ? NULL : key + n;
 }
 
-/* Adds the claims in the 'features' of 'host'. */
+/* Returns the port that makes the claim 'key' of Host:features, or NULL. */
+static const char *
+get_port(const char *key)
+{
+    const char *declarer = skip(key, NQN_DECLARED);
+
+    return declarer ? declarer : skip(key, NQN_USED);
+}
+
+/* Fills the empty 'claimants' with the deleted ports for which 'host' still
+ * claims NQNs.  A host writes its claims and its bindings together, so only
+ * the deletion of a port leaves the one without the other.  A port that was
+ * made by hand outlives that, and returns with its host.
+ *
+ * 'idl' has the bindings of 'switches', or of all if that is NULL. */
+void
+nqn_find_deleted_ports(const struct ovsdb_idl *idl,
+                       const struct pvrec_host *host,
+                       const struct sset *switches, struct sset *claimants)
+{
+    const struct pvrec_port_binding *binding = NULL;
+    const struct smap_node *node = NULL;
+
+    SMAP_FOR_EACH (node, &host->features) {
+        const char *port = get_port(node->key);
+        const char *slash = port ? strrchr(port, '/') : NULL;
+
+        if (slash) {
+            char *switch_ = xmemdup0(port, slash - port);
+
+            if (!switches || sset_contains(switches, switch_)) {
+                sset_add(claimants, port);
+            }
+            free(switch_);
+        }
+    }
+    SMAP_FOR_EACH (node, &host->features) {
+        const char *user = skip(node->key, NQN_USED);
+
+        if (user && strtoull(node->value, NULL, 16) & PORT_VM_ID_BY_HAND) {
+            sset_find_and_delete(claimants, user);
+        }
+    }
+    for (binding = pvrec_port_binding_first(idl);
+         binding && !sset_is_empty(claimants);
+         binding = pvrec_port_binding_next(binding)) {
+        if (!strcmp(binding->host, host->name)) {
+            char *port = xasprintf("%s/%s", binding->switch_, binding->port);
+
+            sset_find_and_delete(claimants, port);
+            free(port);
+        }
+    }
+}
+
+/* Adds the claims in the 'features' of 'host', except those of the ports in
+ * 'ignored', which may be NULL. */
 void
 nqn_table_read(struct shash *table, const char *host,
-               const struct smap *features)
+               const struct smap *features, const struct sset *ignored)
 {
     const struct smap_node *node = NULL;
 
     SMAP_FOR_EACH (node, features) {
+        const char *port = get_port(node->key);
+
+        if (port && ignored && sset_contains(ignored, port)) {
+            continue;
+        }
         if (skip(node->key, NQN_DECLARED)) {
-            nqn_table_add(table, node->value, NQN_DECLARED,
-                          skip(node->key, NQN_DECLARED));
-        } else if (skip(node->key, NQN_USED)) {
+            nqn_table_add(table, node->value, NQN_DECLARED, port);
+        } else if (port) {
             nqn_table_add(table, node->value + strcspn(node->value, ","),
-                          NQN_USED, skip(node->key, NQN_USED));
+                          NQN_USED, port);
         } else if (!strcmp(node->key, nqn_right_keys[NQN_OF_HOST])) {
             nqn_table_add(table, node->value, NQN_OF_HOST, host);
         }

@@ -15,6 +15,9 @@
  *     2. a host that has it;
  *     3. the port whose VM has used it.
  *
+ * A host withdraws the claims of a deleted port.  A dead host cannot, so those
+ * claims are void; see nqn_find_deleted_ports().
+ *
  * A claimant is a host's name, or SWITCH/PORT.  A table of claims is a shash
  * with a "struct nqn_claims" for each NQN in its clean form (nqn.h).
  *
@@ -27,6 +30,8 @@
 #include "sset.h"
 
 struct ds;
+struct ovsdb_idl;
+struct pvrec_host;
 struct shash;
 struct smap;
 
@@ -50,8 +55,13 @@ const char *nqn_claims_find_rival(const struct nqn_claims *, const char *port);
 void nqn_table_add(struct shash *, const char *list, enum nqn_right,
                    const char *claimant);
 void nqn_table_read(struct shash *, const char *host,
-                    const struct smap *features);
+                    const struct smap *features, const struct sset *ignored);
 void nqn_table_uninit(struct shash *);
+
+void nqn_find_deleted_ports(const struct ovsdb_idl *,
+                            const struct pvrec_host *,
+                            const struct sset *switches,
+                            struct sset *claimants);
 
 void nqn_put_declared(struct ds *list, const char *host_nqns,
                       const char *domain);

@@ -75,7 +75,10 @@ def copies():
 def nqns():
     nqn = 'nqn.2027-01.example:a'
     ctl(f'create Host name=h1 features:host-nqn=nqn.h1 '
-        f'\'features:"used-nqns/s/a"="1,{nqn}"\'')
+        f'\'features:"used-nqns/s/a"="1,{nqn}"\' '
+        f'\'features:"host-nqns/s/deleted"={nqn}\' '    # That is void.
+        '-- create Port_Binding switch=s port=a host=h1 ids=namespace '
+        'hw_version=18 options:defined=true')
     for words in f'port-set s b host-nqn={nqn}', \
             f'portgroup-set s other host-nqn={nqn.upper()}':
         refused(words, 'takes a host NQN from port a of', '--end-traffic')

@@ -9,8 +9,8 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import nvme_array
-from commands import ctl, on, stopped, vsctl, wait_for
-from far import pid_of, restart
+from commands import appctl, ctl, on, stopped, vsctl, wait_for
+from far import kill, pid_of, restart
 from tenants import (Tenant, add_by_hand, change, define, doctor, refuses,
                      run_each, stack, state)
 
@@ -68,6 +68,30 @@ def test_declared():
     change('port-set dvs0 other host-nqn=nqn.shared')
     for guest in owner, other:
         guest.write(ARRAY, 'host=nqn.shared')
+
+
+def test_dead_host():
+    """Only the deletion of a defined port frees an NQN of a dead host."""
+    owner = first_vm('host-nqn=nqn.declared')
+    kept = define('kept', 'h1', '10.0.0.2', 'initiator')
+    add_by_hand('h1', 'hand', '10.0.0.3')
+    hand = Tenant('hand', 'h1', '10.0.0.3', 'initiator')
+    other = define('other', 'h2', '10.0.0.4', 'initiator')
+    for guest in owner, kept, hand:
+        guest.write(ARRAY, 'host=nqn.' + guest.port)
+        guest.end()
+    change('sync')
+    kill('h1', 'ovs-pvrdmad')
+    wait_for('its death', lambda: ' dead ' in ctl('host-list'))
+    ctl('--end-traffic port-del dvs0 db -- port-del dvs0 hand')
+    wait_for('the verdict',
+             lambda: 'host h1 is dead' in appctl('pvrdma/history', host='h2'))
+    for port in 'kept', 'hand':
+        want_refusal(other, 'nqn.' + port, 'port dvs0/' + port)
+    for nqn in 'nqn.db', 'nqn.declared':
+        other.write(ARRAY, 'host=' + nqn)
+    restart('h1', 'ovs-pvrdmad', end=lambda *_: None)
+    vsctl('del-port hand', host='h1')
 
 
 def test_hosts():

@@ -86,7 +86,13 @@ read_claims(struct shash *table, const struct change *c,
 
     shash_init(table);
     PVREC_HOST_FOR_EACH (host, c->ctx->idl) {
-        nqn_table_read(table, host->name, &host->features);
+        struct sset deleted = SSET_INITIALIZER(&deleted);
+
+        if (!pvctl_host_alive(host->name)) {
+            nqn_find_deleted_ports(c->ctx->idl, host, NULL, &deleted);
+        }
+        nqn_table_read(table, host->name, &host->features, &deleted);
+        sset_destroy(&deleted);
     }
     SHASH_FOR_EACH (node, defined) {
         struct nqn_claims *claims = shash_find_data(table, node->name);

@@ -51,7 +51,7 @@ read_host(const struct pvrec_host *host)
 
     shash_init(table);
     shash_add(&hosts, host->name, table);
-    nqn_table_read(table, host->name, &host->features);
+    nqn_table_read(table, host->name, &host->features, NULL);
 }
 
 /* Reads the hosts in 'scope' anew. */
@@ -195,7 +195,7 @@ add_own(const struct hmap *ports, const char *nqn, struct nqn_claims *claims)
  */
 char *
 host_nqns_check(const struct hmap *ports, const char *bridge, const char *port,
-                const char *nqn)
+                const char *nqn, host_nqns_is_void_func *is_void)
 {
     char *clean = nqn_clean(nqn), *asker = xasprintf("%s/%s", bridge, port);
     const struct shash_node *host = NULL;
@@ -208,7 +208,9 @@ host_nqns_check(const struct hmap *ports, const char *bridge, const char *port,
 
         for (int i = 0; known && i < N_NQN_RIGHTS; i++) {
             SSET_FOR_EACH (owner, &known->by_right[i]) {
-                sset_add(&claims.by_right[i], owner);
+                if (!is_void(host->name, owner)) {
+                    sset_add(&claims.by_right[i], owner);
+                }
             }
         }
     }

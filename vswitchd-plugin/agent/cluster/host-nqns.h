@@ -32,9 +32,13 @@ void host_nqns_add_features(const struct cluster_source *,
                             const struct scope *, const struct smap *old,
                             struct smap *features);
 
+/* Does the row of 'host' have claims of 'claimant' that no longer count? */
+typedef bool host_nqns_is_void_func(const char *host, const char *claimant);
+
 /* 'ports' are this host's. */
 char *host_nqns_check(const struct hmap *ports, const char *bridge,
-                      const char *port, const char *nqn);
+                      const char *port, const char *nqn,
+                      host_nqns_is_void_func *);
 
 bool host_nqns_is_new(const struct port *, const char *nqn);
 void host_nqns_add(struct port *, const char *nqn);

@@ -9,8 +9,10 @@
 #include <string.h>
 
 #include "agent/cluster/cluster.h"
+#include "agent/cluster/replica.h"
 #include "agent/util/history.h"
 #include "common/heartbeat.h"
+#include "common/nqn-owners.h"
 #include "openvswitch/poll-loop.h"
 #include "openvswitch/shash.h"
 #include "openvswitch/vlog.h"
@@ -29,6 +31,9 @@ struct reported {
     bool stands;                /* A report has the present heartbeat. */
     bool dial;                  /* The verdict is needed in advance. */
     const struct pvrec_host_private *row;       /* During a reading only. */
+
+    /* The deleted ports whose NQNs it claims, in the last complete view. */
+    struct sset deleted_ports;
 
     bool answers;               /* Its agent is connected to this one. */
     long long int alive_until;  /* time_msec(); it has answered lately. */
@@ -53,6 +58,7 @@ read_report(const char *name, const char *value)
 
     if (!r) {
         r = xzalloc(sizeof *r);
+        sset_init(&r->deleted_ports);
         shash_add(&reported, name, r);
     }
     r->is_named = true;
@@ -82,6 +88,32 @@ read_reports(struct ovsdb_idl *idl)
     sset_destroy(&hosts);
 }
 
+static void
+find_deleted_ports(const struct replica *db)
+{
+    const struct pvrec_host *row = NULL;
+
+    PVREC_HOST_FOR_EACH (row, db->idl) {
+        struct reported *r = shash_find_data(&reported, row->name);
+
+        if (r) {
+            sset_clear(&r->deleted_ports);
+            nqn_find_deleted_ports(db->idl, row, db->switches,
+                                   &r->deleted_ports);
+        }
+    }
+}
+
+static void
+forget(struct shash_node *node)
+{
+    struct reported *r = node->data;
+
+    sset_destroy(&r->deleted_ports);
+    free(r);
+    shash_delete(&reported, node);
+}
+
 /* Takes in the reports in 'idl'.  The caller then sets the conditions.  A new
  * report stands from the next reading on, which has the host's heartbeat. */
 void
@@ -94,7 +126,7 @@ reported_hosts_read(struct ovsdb_idl *idl)
     SHASH_FOR_EACH (node, &reported) {
         struct reported *r = node->data;
 
-        r->is_named = r->stands = r->dial = false;
+        r->is_named = r->stands = false;
         r->row = NULL;
     }
     PVREC_HOST_PRIVATE_FOR_EACH (row, idl) {
@@ -108,16 +140,20 @@ reported_hosts_read(struct ovsdb_idl *idl)
     if (shash_count(&reported) > n_known) {
         cluster_read_again();   /* The heartbeat may be there already. */
     }
+    if (!shash_is_empty(&reported) && cluster_get_replica()) {
+        find_deleted_ports(cluster_get_replica());
+    }
     SHASH_FOR_EACH_SAFE (node, &reported) {
         struct reported *r = node->data;
 
+        /* A guest may ask for such an NQN only once. */
+        r->dial = !sset_is_empty(&r->deleted_ports);
         if (r->dead && !r->stands) {
             r->dead = false;
             cluster_read_again();
         }
         if (!r->is_named) {
-            free(r);
-            shash_delete(&reported, node);
+            forget(node);
         }
     }
 }
@@ -191,7 +227,11 @@ reported_hosts_wait(void)
 void
 reported_hosts_clear(void)
 {
-    shash_clear_free_data(&reported);
+    struct shash_node *node = NULL;
+
+    SHASH_FOR_EACH_SAFE (node, &reported) {
+        forget(node);
+    }
 }
 
 /* Has the host 'name' dialed, until the next reading, and returns true, if it
@@ -214,4 +254,13 @@ reported_hosts_is_dead(const char *name)
     const struct reported *r = shash_find_data(&reported, name);
 
     return r && r->dead;
+}
+
+/* Is the host 'name' dead, and 'claimant' a port of it that was deleted? */
+bool
+reported_hosts_has_void_claim(const char *name, const char *claimant)
+{
+    const struct reported *r = shash_find_data(&reported, name);
+
+    return r && r->dead && sset_contains(&r->deleted_ports, claimant);
 }

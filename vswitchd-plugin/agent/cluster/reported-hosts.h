@@ -34,5 +34,6 @@ void reported_hosts_clear(void);
 
 bool reported_hosts_dial(const char *name);
 bool reported_hosts_is_dead(const char *name);
+bool reported_hosts_has_void_claim(const char *name, const char *claimant);
 
 #endif /* agent/cluster/reported-hosts.h */

@@ -16,6 +16,7 @@
 #include "agent/cluster/last-policy.h"
 #include "agent/cluster/remote-hosts.h"
 #include "agent/cluster/remote-ports.h"
+#include "agent/cluster/reported-hosts.h"
 #include "agent/gateway/gateway-files.h"
 #include "agent/gateway/gateway-routes.h"
 #include "agent/path/array-sources.h"
@@ -406,7 +407,7 @@ judge_nqn(struct gateway *g, struct gateway_config *config)
 {
     const char *nqn = g->process.status->nqn;
     char *refusal = host_nqns_check(cluster_source->ports, g->bridge, g->vm,
-                                    nqn);
+                                    nqn, reported_hosts_has_void_claim);
     struct port *vm = gateways_find_vm(g);
     bool is_new = !refusal && vm && host_nqns_is_new(vm, nqn);
 
