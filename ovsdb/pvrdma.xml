@@ -528,6 +528,12 @@
       True if the host's installed QEMU blocks the migration of VMs on ports.
       Since schema 1.7.0.
     </column>
+    <column name="overdue">
+      The hosts, of those whose witness this one is, that have missed a fast
+      heartbeat (<ref table="Host_Private" column="fast_at"/>) and are not yet
+      reported dead.  Other hosts of their ports then begin to time their
+      silence.  Since schema 1.7.0.
+    </column>
     <column name="drain">
       Set by <code>pvrdma-ctl host-drain</code>: other hosts that live take all
       ports that they have a binding of.  What nobody else has, new ports too,
@@ -544,7 +550,7 @@
     Apart from <ref table="Host"/>, so that agents are not woken by it: they
     read only the rows of hosts with a port that another one has bound, too,
     of the few hosts whose witnesses they are, and of hosts that a witness
-    reports dead.
+    reports overdue or dead.
 
     <column name="host">Name of the host.</column>
     <column name="alive_at">
@@ -555,6 +561,11 @@
       seconds, for <code>pvrdma-ctl</code>.  For a port with <ref table="Port"
       column="hosts"/>, and for the peers of a VM, agents also take a witness's
       report of 150 seconds.
+    </column>
+    <column name="fast_at">
+      If equal to <ref column="alive_at"/>, the agent promises the next
+      heartbeat within 12 seconds.  It does so while it has a port in use that
+      could follow its VM to another host.  Since schema 1.7.0.
     </column>
     <column name="cfg">
       The last <ref table="Global" column="cfg"/> that the agent has acted on.

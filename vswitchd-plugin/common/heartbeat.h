@@ -22,6 +22,10 @@
 /* Between two heartbeats, give or take a fifth. */
 #define HEARTBEAT_MS 60000
 
+/* A host that has promised fast heartbeats is reported overdue after this
+ * long without one. */
+#define HEARTBEAT_OVERDUE_MS 15000
+
 /* A host without a heartbeat for this long is reported dead. */
 #define HEARTBEAT_DEAD_MS 150000
 

@@ -258,6 +258,7 @@ sync_host(const struct rows *rows, const struct host_config *hc,
                                        &pvrec_host_col_qemu_blocks)) {
         pvrec_host_set_qemu_blocks(row, installed_qemu_blocks());
     }
+    witness_set_overdue(rows->idl, row);
     smap_destroy(&features);
 }
 
@@ -799,10 +800,11 @@ cluster_rows_sync(const struct replica *db, struct ovsdb_idl_txn *txn,
     selection_uninit(&rows.ports);
 }
 
-/* Notes that 'host' was alive at 'now_ms' of the wall clock. */
+/* Notes that 'host' was alive at 'now_ms' of the wall clock.  With 'is_fast'
+ * it promises that the next heartbeat is a fast one. */
 void
 cluster_rows_sync_alive(struct ovsdb_idl *idl, struct ovsdb_idl_txn *txn,
-                        const char *host, int64_t now_ms)
+                        const char *host, int64_t now_ms, bool is_fast)
 {
     const struct pvrec_host_private *row;
 
@@ -816,6 +818,9 @@ cluster_rows_sync_alive(struct ovsdb_idl *idl, struct ovsdb_idl_txn *txn,
         pvrec_host_private_set_host(row, host);
     }
     pvrec_host_private_set_alive_at(row, now_ms);
+    if (is_fast) {
+        pvrec_host_private_set_fast_at(row, now_ms);
+    }
 }
 
 /* Returns the number of the last configuration that somebody waits for, or 0

@@ -30,7 +30,7 @@ void cluster_rows_sync(const struct replica *, struct ovsdb_idl_txn *,
                        const struct host_config *, const char *instance,
                        struct scope *);
 void cluster_rows_sync_alive(struct ovsdb_idl *, struct ovsdb_idl_txn *,
-                             const char *host, int64_t now_ms);
+                             const char *host, int64_t now_ms, bool is_fast);
 int64_t cluster_rows_get_cfg(const struct ovsdb_idl *);
 void cluster_rows_sync_cfg(struct ovsdb_idl *, const char *host,
                            int64_t cfg);

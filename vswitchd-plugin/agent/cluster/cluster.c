@@ -18,6 +18,7 @@
 #include "agent/cluster/last-view.h"
 #include "agent/cluster/local-db.h"
 #include "agent/cluster/outage.h"
+#include "agent/cluster/ownership.h"
 #include "agent/cluster/realise.h"
 #include "agent/cluster/grace-period.h"
 #include "agent/cluster/remote-ports.h"
@@ -370,18 +371,29 @@ get_instance(void)
     return xasprintf(UUID_FMT, UUID_ARGS(&uuid));
 }
 
+/* Is this host to promise fast heartbeats?  Other hosts can then time its
+ * silence before they want its ports; see dead-hosts.h. */
+static bool
+promises_fast_signs(void)
+{
+    return ownership_has_standbys()
+           && ovsdb_idl_server_has_column(idl,
+                                          &pvrec_host_private_col_fast_at);
+}
+
 /* Returns when this host has to say again that it is alive. */
 static long long int
 get_next_sign(void)
 {
-    long long int ms = (remote_ports_has_rivals() ? dead_hosts_get_sign_ms()
+    long long int ms = (remote_ports_has_rivals() || promises_fast_signs()
+                        ? dead_hosts_get_sign_ms()
                         : dead_hosts_scale(HEARTBEAT_MS));
 
     return time_msec() + ms * 4 / 5 + random_range(ms * 2 / 5);
 }
 
 /* Has the database a sign of this host's life?  One that was made anew has
- * none, and pvrdma-ctl may have asked for a new one. */
+ * none, pvrdma-ctl may have asked for a new one, and a promise may be due. */
 static bool
 has_sign(void)
 {
@@ -389,7 +401,9 @@ has_sign(void)
 
     PVREC_HOST_PRIVATE_FOR_EACH (row, idl) {
         if (!strcmp(row->host, own_name)) {
-            return row->cfg >= 0;
+            return row->cfg >= 0
+                   && (row->fast_at == row->alive_at
+                       || !promises_fast_signs());
         }
     }
     return false;
@@ -400,13 +414,14 @@ static void
 fill_txn(const struct host_config *hc, bool alive)
 {
     if (unproven) {
-        cluster_rows_sync_alive(idl, txn, hc->name, time_wall_msec());
+        cluster_rows_sync_alive(idl, txn, hc->name, time_wall_msec(), false);
         return;
     }
     scope_move(&in_txn, &unwritten);
     cluster_rows_sync(&db, txn, hc, instance, &in_txn);
     if (alive) {
-        cluster_rows_sync_alive(idl, txn, hc->name, time_wall_msec());
+        cluster_rows_sync_alive(idl, txn, hc->name, time_wall_msec(),
+                                promises_fast_signs());
         alive_after = get_next_sign();
     }
     cluster_rows_sync_cfg(idl, hc->name, acted_cfg);

@@ -9,6 +9,7 @@
 #include <stdlib.h>
 
 #include "agent/cluster/cluster.h"
+#include "agent/cluster/remote-hosts.h"
 #include "agent/cluster/remote-ports.h"
 #include "agent/cluster/reported-hosts.h"
 #include "agent/port/port.h"
@@ -18,6 +19,8 @@
 #include "openvswitch/shash.h"
 #include "openvswitch/vlog.h"
 #include "ovsdb/pvrdma-idl.h"
+#include "smap.h"
+#include "sset.h"
 #include "timeval.h"
 #include "util.h"
 
@@ -25,6 +28,8 @@ VLOG_DEFINE_THIS_MODULE(pvrdma_dead_hosts);
 
 /* A host with a port that another one has bound, too. */
 struct watched {
+    bool is_contender;          /* If not, it is only overdue. */
+    bool is_fast;               /* 'alive_at' promises a fast heartbeat. */
     int64_t alive_at;           /* As last read; 0: not yet. */
     long long int since;        /* time_msec() of the last sign of life. */
     bool answers;               /* Is its agent connected to this one? */
@@ -34,6 +39,7 @@ struct watched {
 };
 
 static struct shash watched = SHASH_INITIALIZER(&watched);   /* By name. */
+static struct sset overdue = SSET_INITIALIZER(&overdue);
 static bool fresh = true;       /* Until the database was seen once. */
 static long long int last_run;
 static int dead_ms = HOST_SILENCE_MS;
@@ -59,7 +65,8 @@ is_dead(const char *name, const struct pvrec_port_binding *own, bool is_lost)
     const struct watched *w = shash_find_data(&watched, name);
 
     return (w && w->dead)
-           || ((w ? w->unheard : fresh) && (is_lost || is_kept(own)));
+           || ((w && w->is_contender ? w->unheard : fresh)
+               && (is_lost || is_kept(own)));
 }
 
 /* Is the host 'name' dead, by this agent's timing or by its witnesses'? */
@@ -125,6 +132,32 @@ hear(const char *name, struct watched *w)
     w->dead = w->unheard = false;
 }
 
+/* Finds the hosts that are reported overdue, and that use a port which this
+ * host has too. */
+static void
+read_overdue(const struct ovsdb_idl *idl)
+{
+    struct sset reported = SSET_INITIALIZER(&reported);
+    const struct pvrec_port_binding *binding = NULL;
+    const struct pvrec_host *host = NULL;
+
+    sset_clear(&overdue);
+    PVREC_HOST_FOR_EACH (host, idl) {
+        sset_add_array(&reported, host->overdue, host->n_overdue);
+    }
+    if (!sset_is_empty(&reported)) {
+        PVREC_PORT_BINDING_FOR_EACH (binding, idl) {
+            if (sset_contains(&reported, binding->host)
+                && remote_host_lookup(binding->host)
+                && smap_get(&binding->options, "in-use")
+                && cluster_source->find_port(binding->port)) {
+                sset_add(&overdue, binding->host);
+            }
+        }
+    }
+    sset_destroy(&reported);
+}
+
 /* Takes in the signs of life in 'idl'. */
 void
 dead_hosts_read(struct ovsdb_idl *idl)
@@ -139,8 +172,10 @@ dead_hosts_read(struct ovsdb_idl *idl)
                 hear(row->host, w);
             }
             w->alive_at = row->alive_at;
+            w->is_fast = row->fast_at == row->alive_at;
         }
     }
+    read_overdue(idl);
 }
 
 /* Has the database show the rows of those that are watched. */
@@ -167,6 +202,30 @@ was_blind(void)
     return !cluster_is_connected() || last_run - before > dead_ms / 2;
 }
 
+static void
+watch(const char *name, bool is_contender)
+{
+    struct watched *w = shash_find_data(&watched, name);
+
+    if (!w) {
+        w = xzalloc(sizeof *w);
+        w->since = time_msec();
+        shash_add(&watched, name, w);
+        cluster_ports_changed(&scope_of_all);
+    }
+    if (is_contender == w->is_contender) {
+        return;
+    }
+    if (!is_contender) {
+        w->dead = false;
+        cluster_read_again();
+    } else if (!w->is_fast) {
+        w->since = time_msec();         /* Its silence so far means nothing. */
+    }
+    w->unheard = is_contender && fresh;
+    w->is_contender = is_contender;
+}
+
 /* Begins to watch those hosts that are to be, and ends with others. */
 void
 dead_hosts_watch(void)
@@ -176,21 +235,18 @@ dead_hosts_watch(void)
     const char *name;
 
     SHASH_FOR_EACH_SAFE (node, &watched) {
-        if (!sset_contains(names, node->name)) {
+        if (!sset_contains(names, node->name)
+            && !sset_contains(&overdue, node->name)) {
             free(node->data);
             shash_delete(&watched, node);
             cluster_read_again();       /* Without its verdict and row. */
         }
     }
     SSET_FOR_EACH (name, names) {
-        if (!shash_find(&watched, name)) {
-            struct watched *w = xzalloc(sizeof *w);
-
-            w->since = time_msec();
-            w->unheard = fresh;
-            shash_add(&watched, name, w);
-            cluster_ports_changed(&scope_of_all);
-        }
+        watch(name, true);
+    }
+    SSET_FOR_EACH (name, &overdue) {
+        watch(name, sset_contains(names, name));
     }
     fresh = fresh && !cluster_is_complete();
 }
@@ -203,8 +259,8 @@ look_after(const char *name, struct watched *w, dead_hosts_probe *probe)
     bool answered = w->answers;
     bool silent;
 
-    w->answers = probe(name, remote_ports_is_rival(name) || w->missed,
-                       &silent);
+    w->answers = probe(name, remote_ports_is_rival(name) || w->missed
+                             || !w->is_contender, &silent);
     w->missed = !w->answers && (w->missed || silent);
     if (w->answers || answered) {
         hear(name, w);
@@ -233,7 +289,8 @@ dead_hosts_run(dead_hosts_probe *probe)
                        : w->missed ? HOST_UNREACHABLE : HOST_UNTRIED,
             .is_cut_off = blind,
         };
-        if (!w->dead && dead_hosts_judge(&evidence) == HOST_DEAD) {
+        if (w->is_contender && !w->dead
+            && dead_hosts_judge(&evidence) == HOST_DEAD) {
             w->dead = true;
             note(node->name, "dead");
         }
@@ -249,7 +306,7 @@ dead_hosts_wait(void)
         const struct watched *w = node->data;
 
         poll_timer_wait(dead_hosts_get_sign_ms());
-        if (w->missed && !w->dead) {
+        if (w->is_contender && w->missed && !w->dead) {
             poll_timer_wait_until(w->since + dead_ms);
         }
     }
@@ -259,4 +316,5 @@ void
 dead_hosts_clear(void)
 {
     shash_clear_free_data(&watched);
+    sset_clear(&overdue);
 }

@@ -20,6 +20,12 @@
  * come to miss it.  What counts is that it changes, not the time in it: that
  * is another's clock.
  *
+ * A VM that restarts after its host's crash is not to wait for that timing.
+ * So a host with such a VM promises the fast heartbeat at all times, and its
+ * witnesses report it *overdue* when it misses one.  The other hosts of the
+ * VM's port then time and dial it in advance.  The report proves nothing, and
+ * the verdict still waits until a host wants the port.
+ *
  * An agent that begins has seen nobody's silence.  What its predecessor took
  * over from a dead host it keeps until that one answers or gives a sign of
  * life.

@@ -16,12 +16,14 @@
 #include "util.h"
 
 static struct port_map all = PORT_MAP_INITIALIZER(&all);
+static size_t n_with_standby;   /* Of 'all'. */
 
 static void
 ownership_destroy(void *o_)
 {
     struct ownership *o = o_;
 
+    n_with_standby -= o->has_standby;
     free(o->holder);
     free(o->loss_elsewhere);
     free(o->loss_here);
@@ -130,7 +132,16 @@ ownership_read(const struct pvrec_port_binding *const bindings[],
             compare_terms(o, own, bindings[i], &claims[i] == holder);
         }
     }
+    o->has_standby = o->own.in_use && n > 1;
+    n_with_standby += o->has_standby;
     return holder;
+}
+
+/* Has this host a port in use that another one could take over? */
+bool
+ownership_has_standbys(void)
+{
+    return n_with_standby;
 }
 
 /* Returns all zeros for a port that does not follow its VM, or is unbound. */

@@ -57,6 +57,7 @@ struct ownership {
     struct turn own;            /* This host's. */
     bool own_counts;            /* This host has a binding that could hold. */
     bool wanted_elsewhere;      /* By a host that is alive. */
+    bool has_standby;           /* In use here, and bound elsewhere too. */
 
     /* What the VM would lose on a move (common/port-terms.h), or NULL. */
     char *loss_elsewhere;       /* From this host to some other. */
@@ -79,6 +80,7 @@ const struct claim *ownership_read(const struct pvrec_port_binding *const[],
                                    const char *requested_host,
                                    const char *own_name);
 const struct ownership *ownership_lookup(const char *bridge, const char *port);
+bool ownership_has_standbys(void);
 void ownership_write(const struct ovsdb_idl *,
                      const struct pvrec_port_binding *, struct turn *,
                      struct smap *options);

@@ -32,11 +32,13 @@ struct watched {
     bool has_row;               /* Has its Host_Private row been read? */
     int64_t alive_at;           /* As last read, or as last reported dead. */
     int64_t cfg;                /* As last read. */
+    bool is_fast;               /* 'alive_at' promises a fast heartbeat. */
     long long int heard_at;     /* When it was seen to write, or NEVER. */
     long long int since;        /* When the timing of 'alive_at' began. */
     long long int late_at;      /* When a question is overdue, or NEVER. */
 
     /* The report. */
+    bool overdue;               /* Host:overdue, until it is 'dead'. */
     bool dead;                  /* HEARTBEAT_DEAD. */
     long long int late_s;       /* HEARTBEAT_LATE, or -1. */
 };
@@ -72,12 +74,13 @@ read_heartbeat(struct watched *w, const struct pvrec_host_private *row)
         w->heard_at = w->has_row ? time_msec() : NEVER;
         w->alive_at = row->alive_at;
         w->since = time_msec();
-        w->dead = false;
+        w->overdue = w->dead = false;
         w->late_s = -1;
     } else if (w->has_row && row->cfg != w->cfg && row->cfg >= 0) {
         w->heard_at = time_msec();
     }
     w->cfg = row->cfg;
+    w->is_fast = row->fast_at && row->fast_at == row->alive_at;
     w->has_row = true;
     w->late_at = (row->cfg >= 0 || w->heard_at == NEVER || w->late_s >= 0
                   ? NEVER : MIN(w->late_at, time_msec() + LATE_MS));
@@ -161,6 +164,14 @@ witness_read(struct ovsdb_idl *idl, const char *own_name)
     free((void *) ring);
 }
 
+/* Returns when 'w' becomes overdue, or NEVER. */
+static long long int
+get_overdue_at(const struct watched *w)
+{
+    return w->is_fast && !w->overdue
+           ? w->since + dead_hosts_scale(HEARTBEAT_OVERDUE_MS) : NEVER;
+}
+
 void
 witness_run(void)
 {
@@ -187,6 +198,9 @@ witness_run(void)
             w->late_s = (now - w->heard_at) / 1000;
             w->late_at = NEVER;
             cluster_read_again();
+        } else if (now >= get_overdue_at(w)) {
+            w->overdue = true;
+            cluster_host_changed();
         }
     }
 }
@@ -203,6 +217,7 @@ witness_wait(void)
             poll_timer_wait_until(
                 MIN(w->since + dead_hosts_scale(HEARTBEAT_DEAD_MS),
                     w->late_at));
+            poll_timer_wait_until(get_overdue_at(w));
         }
     }
 }
@@ -245,5 +260,25 @@ witness_add_features(struct smap *features)
                             xasprintf("%"PRId64" %lld", w->alive_at,
                                       w->late_s));
         }
+    }
+}
+
+/* Writes the hosts that are overdue to 'own', this host's row. */
+void
+witness_set_overdue(const struct ovsdb_idl *idl, const struct pvrec_host *own)
+{
+    const struct shash_node *node = NULL;
+    const char *names[MAX_LIVING];
+    size_t n = 0;
+
+    SHASH_FOR_EACH (node, &watched) {
+        const struct watched *w = node->data;
+
+        if (w->overdue && !w->dead && n < ARRAY_SIZE(names)) {
+            names[n++] = node->name;
+        }
+    }
+    if (ovsdb_idl_server_has_column(idl, &pvrec_host_col_overdue)) {
+        pvrec_host_set_overdue(own, names, n);
     }
 }

@@ -13,7 +13,8 @@
  * host thus has two witnesses, and the cost does not grow with the cluster.  A
  * witness writes nothing about a host that lives and answers.
  *
- * Agents read the reports in reported-hosts.c.
+ * Agents read the reports in reported-hosts.c, and those of overdue hosts in
+ * dead-hosts.c.
  *
  * Place: cluster.c runs it; cluster-rows.c asks for the features.
  *
@@ -24,6 +25,7 @@
 
 struct ovsdb_idl;
 struct ovsdb_idl_condition;
+struct pvrec_host;
 struct smap;
 
 void witness_read(struct ovsdb_idl *, const char *own_name);
@@ -33,5 +35,6 @@ void witness_clear(void);
 
 void witness_add_conditions(struct ovsdb_idl_condition *host_private);
 void witness_add_features(struct smap *);
+void witness_set_overdue(const struct ovsdb_idl *, const struct pvrec_host *);
 
 #endif /* agent/cluster/witness.h */
