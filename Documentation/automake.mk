@@ -45,6 +45,7 @@ EXTRA_DIST += \
 	Documentation/howto/containers.rst \
 	Documentation/howto/libvirt.rst \
 	Documentation/howto/guests.rst \
+	Documentation/howto/high-availability.rst \
 	Documentation/howto/ipsec.rst \
 	Documentation/howto/kubernetes.rst \
 	Documentation/howto/maintenance.rst \

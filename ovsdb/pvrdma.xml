@@ -89,14 +89,14 @@
     bindings of those hosts count, and the one with the highest
     <code>options:turn</code> holds the port, even if its host is drained or
     dead.  An odd turn means that the host has let the port go.  A host whose
-    VM runs may then write the next even turn, in a transaction that verifies
-    the other bindings.  It may also do so if the holder is dead, and then
+    VM runs or boots may then write the next even turn, in a transaction that
+    verifies the others.  It may also do so if the holder is dead, and then
     verifies the holder's <ref table="Host_Private" column="alive_at"/> too.
     Such bindings have four more options: <code>in-use</code>,
-    <code>wanted</code> (a VM runs there without the port), <code>moving</code>
-    (peers are to wait) and <code>image</code> (the number of the VM's last
-    saved state).  A VM may move only between bindings with the same
-    restrictions, which these options complete: <code>unruled</code> (the
+    <code>wanted</code> (a VM runs or boots there without the port),
+    <code>moving</code> (peers are to wait) and <code>image</code> (the number
+    of the VM's last saved state).  A VM may move only between bindings with the
+    same restrictions, which these options complete: <code>unruled</code> (the
     network's rules do not bind it there), <code>own-peers</code> (the
     list is the host's, and not the definition's), <code>disabled</code>
     (administratively down), <code>faulty</code> (down for a reason of its own)

@@ -220,6 +220,7 @@ TESTSUITE_HELPERS = \
 	tests/system/vm/vm-provider.py \
 	tests/system/vm/vm-proxmox.py \
 	tests/system/vm/vm-sleep.py \
+	tests/system/vm/vm-claims.py \
 	tests/system/vm/vm-dead-hosts.py \
 	tests/system/vm/vm-dhcp.py \
 	tests/system/vm/vm-hard-moves.py \
@@ -360,6 +361,7 @@ GUESTS = \
 	tests/attach/domain-0.6.0.xml \
 	tests/attach/domain-0.9.0.xml \
 	tests/attach/export-0.9.0 \
+	tests/attach/restarts.py \
 	tests/attach/run \
 	tests/attach/security.py \
 	tests/attach/sessions.py \

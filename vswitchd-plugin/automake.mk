@@ -393,6 +393,8 @@ libpvrdma_agent_a_SOURCES = \
 	vswitchd-plugin/agent/port/session.h \
 	vswitchd-plugin/agent/port/staleness.c \
 	vswitchd-plugin/agent/port/staleness.h \
+	vswitchd-plugin/agent/port/start-claim.c \
+	vswitchd-plugin/agent/port/start-claim.h \
 	vswitchd-plugin/agent/port/stuck-vms.c \
 	vswitchd-plugin/agent/port/stuck-vms.h \
 	vswitchd-plugin/agent/port/vm-session.c \

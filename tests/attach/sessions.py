@@ -15,12 +15,14 @@ from pathlib import Path
 import libvirt_lab
 import new_libvirt
 import runner
+from commands import scaled
 from machines import TIMEOUT_S, Failure, Unavailable, output, spawn, switch
 from machines import wait_for
 from machines.shell import Shell
 from runner import want
 
 HOOK = 'etc/libvirt/hooks/qemu.d/ovs-pvrdma'
+DEAD_S = scaled(4)              # A silent host's time, for the product's 30 s.
 
 # Gives a shell's line the other host's directories, and its libvirt.  Only
 # root can enter that host's network too.  The login has a greeting.
@@ -152,6 +154,7 @@ def make_bed(options, _chosen):
     guests = libvirt_lab.guests_image()
     new_libvirt.find()
     if not switch.is_inside():
+        os.environ['PVRDMA_DEAD_MS'] = str(1000 * DEAD_S)
         switch.enter(bindir, '--hosts', '2', '--bare', '--as-packaged',
                      '--trust', 'vm-user', '--log-dir',
                      tempfile.mkdtemp(prefix='pvt', dir='/tmp'))

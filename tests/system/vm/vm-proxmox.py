@@ -181,12 +181,17 @@ def check_hookscript():
         Path(name).write_text(text)
         os.chmod(name, 0o755)
     for phase, wanted in (
-            ('pre-start', (1, b'--vm 100 start p1\n')),
+            ('pre-start', (1, b'--vm 100 --boot start p1\n')),
             ('post-start', (0, b'')), ('pre-stop', (0, b'')),
             ('post-stop', (1, b'--vm 100 stop p1\n'))):
         result = subprocess.run(['./hook', '100', phase], capture_output=True,
                                 timeout=scaled(60), check=False)
         assert (result.returncode, result.stderr) == wanted, result
+
+    incoming = subprocess.run(
+        ['env', 'PVE_MIGRATED_FROM=h2', './hook', '100', 'pre-start'],
+        capture_output=True, timeout=scaled(60), check=False)
+    assert incoming.stderr == b'--vm 100 start p1\n', incoming
 
     clone = subprocess.run(['./hook', '101', 'pre-start'], capture_output=True,
                            timeout=scaled(60), check=False)

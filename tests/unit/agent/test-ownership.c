@@ -6,9 +6,9 @@
  *
  * ownership.c, claims.c and mobility.c make all decisions.  This file plays
  * what they call, and the database.  A seed chooses the order in which VMs
- * start, stop and are saved, agents crash, machines reboot, witnesses report,
- * rows arrive and transactions commit.  "test-ownership SEED" prints the hosts
- * after each step of one run.
+ * claim the port, start, stop and are saved, agents crash, machines reboot,
+ * witnesses report, rows arrive and transactions commit.  "test-ownership
+ * SEED" prints the hosts after each step of one run.
  *
  * A host that was reported dead counts as live again when it has seen its own
  * next heartbeat.  Until then its guests may use a port that was taken. */
@@ -94,6 +94,8 @@ static bool ignores_options, ignores_alive_at;
 /* What the seeds have reached. */
 static unsigned int n_taken_from_dead, n_handed_over, n_conflicts;
 static unsigned int n_lowered;  /* Stored turns. */
+static unsigned int n_taken_early;
+static unsigned int n_images_lost;      /* To a VM that had yet to boot. */
 
 /* What the agent's code calls. */
 
@@ -228,6 +230,12 @@ vm_session_is_awaited(const struct port *port)
 }
 
 void
+staleness_note_taken(struct port *port OVS_UNUSED, uint64_t turn OVS_UNUSED)
+{
+    n_taken_early++;
+}
+
+void
 history_add(const char *format OVS_UNUSED, ...)
 {
 }
@@ -312,6 +320,12 @@ begin_txn(struct host *h)
     struct turn turn = h->port.mobility.turn;
     ownership_write(NULL, &bindings[h - hosts], &turn, &options);
 
+    const struct turn *held = &ownership_lookup("dvs0", "vm1")->latest;
+    n_images_lost += h->vm.presence != PORT_VM_RUNS
+                     && turn.number > MAX(held->number, CLAIMS_FIRST_TURN)
+                     && !turn_is_over(&turn) && turn_is_over(held)
+                     && held->image && turn_is_over(&h->port.mobility.turn);
+
     const struct smap_node **nodes = smap_sort(&options);
     for (size_t i = 0; i < smap_count(&options); i++) {
         size_t n = strlen(txn->rows.options);
@@ -385,6 +399,7 @@ static void
 set_presence(struct host *h, enum port_vm_presence presence)
 {
     h->vm.presence = presence;
+    h->port.mobility.claimed_until = 0;
     if (h->has_agent) {
         run_agent(h);
         if (presence == PORT_VM_RUNS) {
@@ -471,6 +486,8 @@ step(int reply_at[N_HOSTS])
         } else if (event < 50) {
             report_dead(h);
         }
+    } else if (event < 14) {
+        h->port.mobility.claimed_until = now + 5000;
     } else if (event < 40) {
         receive_rows(h, h->view + pick(latest - h->view + 1));
     } else if (event < 80) {
@@ -614,6 +631,8 @@ test_ownership_one_host(void)
 {
     CU_ASSERT_EQUAL(run_seeds(), RIGHT);
     CU_ASSERT_EQUAL(n_lowered, 0);
+    CU_ASSERT_EQUAL(n_images_lost, 0);
+    CU_ASSERT(n_taken_early > N_SEEDS / 100);
     CU_ASSERT(n_taken_from_dead > N_SEEDS / 10);
     CU_ASSERT(n_handed_over > N_SEEDS / 10);
     CU_ASSERT(n_conflicts > N_SEEDS / 10);

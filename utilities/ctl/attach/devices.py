@@ -24,6 +24,13 @@ TIMEOUT_S = 30
 STOP_TIMEOUT_S = 30
 DATABASE_TIMEOUT_S = 120        # Counts from the start of the agent.
 
+# A crashed host loses its ports 30 s after the claim at the latest.  The rest
+# is for a database that has lost a server with that host.
+CLAIM_TIMEOUT_S = 90
+
+# The longest time from the announcement of a state to the start for it.
+INCOMING_S = 120
+
 # A device that lacks its port reports an ERRNO, as sd_notify(3) has it.  Any
 # other device that is not ready is taken to be slow, and gets SLOW_FACTOR
 # times the limit.
@@ -199,18 +206,41 @@ def last_words(log: str) -> str:
     return '; '.join(list(dict.fromkeys(log.strip().splitlines()))[-5:])
 
 
+def ask_agent(*words: str) -> Optional[dict[str, Any]]:
+    """Returns None if the agent does not answer, does not know the command,
+    or may not be asked by this user."""
+    try:
+        return dict(json.loads(run(
+            'ovs-appctl', f'--timeout={TIMEOUT_S}', '--target=ovs-pvrdmad',
+            '--', *words).stdout))
+    except (OSError, ValueError):
+        return None
+
+
+def claim_port(port: str, timeout_s: float) -> None:
+    """Returns when a VM may boot on the device of 'port', or raises Error.
+    Without a first answer the port comes with the guest's driver."""
+    deadline = time.monotonic() + timeout_s
+    reply = ask_agent('pvrdma/claim', port)
+    while reply and reply['answer'] != 'ready':
+        if reply['answer'] == 'refused':
+            raise Error(f'port {port} is refused: {reply["reason"]}')
+        if time.monotonic() >= deadline:
+            raise Error(f'port {port} has not come to this host within '
+                        f'{timeout_s:g} s: {reply["reason"]}')
+        time.sleep(0.25)
+        reply = ask_agent('pvrdma/claim', port) or {
+            'answer': 'waiting', 'reason': 'the agent has stopped answering '
+            'for it; see the log of ovs-pvrdmad'}
+
+
 def await_database(timeout_s: float, restores: bool = False) -> None:
     """A saved VM is refused while the agent lacks the cluster's database.  Any
     other VM can start without, so the end of the wait is no error.  After a
     boot each VM waits, and the limit holds for all of them together."""
     deadline = time.monotonic() + timeout_s
     while time.monotonic() < deadline:
-        try:
-            health = json.loads(run(
-                'ovs-appctl', f'--timeout={TIMEOUT_S}', '--target=ovs-pvrdmad',
-                'pvrdma/health').stdout)
-        except (OSError, ValueError):
-            return              # This user may not ask.
+        health = ask_agent('pvrdma/health') or {}
         if 'starting_ms' in health:
             if health['starting_ms'] >= 1000 * timeout_s:
                 return
@@ -230,6 +260,22 @@ class Device:
             and os.path.isdir('/run/systemd/system')
             else Process(bindir, port, path))
         self.file = self.service.claim_file
+        self.incoming = self.file.with_name(self.file.name + '@incoming')
+
+    def announce_state(self) -> None:
+        """Notes that the VM's next QEMU loads a state."""
+        self.file.parent.mkdir(0o755, parents=True, exist_ok=True)
+        self.incoming.touch()
+
+    def take_announcement(self) -> bool:
+        """Returns True once after announce_state().  An announcement expires,
+        since the manager does not report a start that it has given up."""
+        try:
+            age_s = time.time() - self.incoming.stat().st_mtime
+            self.incoming.unlink()
+        except FileNotFoundError:
+            return False
+        return age_s < INCOMING_S
 
     def claim(self) -> Claim:
         with contextlib.suppress(FileNotFoundError, ValueError):
@@ -270,8 +316,14 @@ def main(bindir: Path, words: list[str]) -> int:
     parser.add_argument('--database-timeout', type=float, metavar='SECS',
                         default=DATABASE_TIMEOUT_S, help='how long after the '
                         "agent's start to wait for the cluster's database")
-    parser.add_argument('--restore', action='store_true', help='the VM is a '
-                        'saved one, so wait for that database at any time')
+    kind = parser.add_mutually_exclusive_group()
+    kind.add_argument('--restore', action='store_true', help='the VM is a '
+                      'saved one, so wait for that database at any time')
+    kind.add_argument('--boot', action='store_true', help='the VM boots, so '
+                      'claim the ports for this host')
+    parser.add_argument('--claim-timeout', type=float, metavar='SECS',
+                        default=CLAIM_TIMEOUT_S, help='the longest wait of '
+                        '--boot for a port that another host has')
     parser.add_argument('--user', help="the user of the VM's QEMU (root)")
     parser.add_argument('action', choices=('start', 'stop', 'admit'))
     parser.add_argument('ports', nargs='+', metavar='PORT')
@@ -297,6 +349,8 @@ def main(bindir: Path, words: list[str]) -> int:
                 started.callback(device.stop)
             if options.action == 'start':
                 await_database(options.database_timeout, options.restore)
+                for port in options.ports if options.boot else ():
+                    claim_port(port, options.claim_timeout)
                 started.pop_all()
     except (Error, OSError) as error:
         complain(parser.prog, str(error))

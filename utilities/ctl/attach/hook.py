@@ -7,8 +7,10 @@ migration or a restore, and "release" after that QEMU or its failed start.  The
 standard error of a failed "prepare" becomes the error of virsh.  libvirt waits
 for the hook, so the hook must not call libvirt.
 
-"restore" precedes the "prepare" of a saved VM.  Its output would replace the
-domain's XML, so it has none."""
+"restore" precedes the "prepare" of a saved VM, and "migrate" that of an
+incoming one.  Their output would replace the domain's XML, so they have none.
+Nothing else tells such a "prepare" from that of a boot, which alone claims the
+port."""
 import contextlib
 import shlex
 import sys
@@ -16,7 +18,7 @@ import syslog
 from pathlib import Path
 
 from . import Error, complain, mark, owner, printable, xmltree
-from .devices import DATABASE_TIMEOUT_S, Device, await_database
+from .devices import DATABASE_TIMEOUT_S, Device, await_database, claim_port
 from .exposed import has_lost_nic
 from .port import ID_KEY, OWNER_KEY, ask_switch
 
@@ -47,7 +49,10 @@ def check_port(own: mark.Mark, name: str) -> None:
 
 
 def main(bindir: Path, operation: str, timeout_s: float,
-         database_timeout_s: float = DATABASE_TIMEOUT_S) -> int:
+         database_timeout_s: float = DATABASE_TIMEOUT_S,
+         claim_timeout_s: float = 0) -> int:
+    """The script of release 0.9.0 passes no "migrate", and no
+    'claim_timeout_s' either, so it claims no port."""
     try:
         domain = xmltree.parse(xmltree.read(sys.stdin.buffer))
         own = mark.read(domain)
@@ -59,9 +64,13 @@ def main(bindir: Path, operation: str, timeout_s: float,
         device = Device(bindir, own.port, own.socket, uuid)
         if operation == 'release':
             device.stop()
-        elif operation == 'restore':
-            await_database(database_timeout_s, restores=True)
+        elif operation in ('restore', 'migrate'):
+            if operation == 'restore':
+                await_database(database_timeout_s, restores=True)
+            if own.domain == uuid:
+                device.announce_state()
         elif own.domain == uuid:
+            boots = not device.take_announcement()
             if has_lost_nic(domain):
                 warn(f'domain {name} has lost its vmxnet3, so the guest gets '
                      f'no RDMA; repeat "{attach}", and start the domain again')
@@ -69,6 +78,8 @@ def main(bindir: Path, operation: str, timeout_s: float,
             device.start(timeout_s, owner.of_domain(domain))
             await_database(database_timeout_s)
             check_port(own, name)
+            if boots and claim_timeout_s:
+                claim_port(own.port, claim_timeout_s)
         else:
             raise Error(f'domain {name} is a copy of the domain that has port '
                         f'{own.port}; give it a port of its own with '

@@ -405,8 +405,10 @@ write_hookscript(const struct conf *conf, const char *port, FILE *out)
     write_owner_check(conf->name, port, out);
     fputs("unit=", out);
     args_write_word(out, PVRDMA_PKGLIBEXECDIR "/pvrdma-vm-unit");
-    fprintf(out, "\ncase $2 in\n"
-            "pre-start) exec \"$unit\" --vm \"$1\" start %s ;;\n"
+    fprintf(out, "\nboot=--boot\n"
+            "[ -z \"$PVE_MIGRATED_FROM\" ] || boot=\n"
+            "case $2 in\n"
+            "pre-start) exec \"$unit\" --vm \"$1\" $boot start %s ;;\n"
             "post-stop) exec \"$unit\" --vm \"$1\" stop %s ;;\n"
             "esac\n", port, port);
 }

@@ -161,6 +161,7 @@ may_take(const struct ownership *o, const struct turn *own)
         return true;
     }
     return o->own_counts && own->wanted && turn_is_over(own)
+           && !(own->is_early && ownership_awaits_image(o))
            && (!o->holder || o->holder_is_own || o->holder_is_dead
                || turn_is_over(&o->latest));
 }

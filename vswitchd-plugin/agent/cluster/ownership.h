@@ -43,6 +43,8 @@ struct turn {
     uint64_t image;             /* Of the saved VM that is awaited, or 0. */
     bool in_use;                /* By a VM or a program. */
     bool wanted;                /* A VM runs here, and 'number' is odd. */
+    bool is_early;              /* 'wanted' for a VM that has yet to boot.
+                                 * The database does not have this. */
     bool moving;                /* Peers are to wait for the VM. */
 };
 
@@ -72,6 +74,14 @@ static inline bool
 turn_is_over(const struct turn *turn)
 {
     return turn->number & 1;
+}
+
+/* Has the holder let the port go for a saved VM? */
+static inline bool
+ownership_awaits_image(const struct ownership *o)
+{
+    return turn_is_over(&o->latest)
+           && (o->latest.image || o->holder_has_saved);
 }
 
 void ownership_forget(const struct scope *);

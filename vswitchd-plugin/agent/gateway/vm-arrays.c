@@ -12,6 +12,7 @@
 #include "agent/cluster/host-nqns.h"
 #include "agent/cluster/logical-ports.h"
 #include "agent/cluster/remote-natives.h"
+#include "agent/cluster/reported-hosts.h"
 #include "agent/port/registry.h"
 #include "agent/port/session.h"
 #include "agent/port/vm-session.h"
@@ -77,7 +78,8 @@ choose_nqn(const struct port *vm, const char *own)
     }
 
     char *refusal = host_nqns_check(cluster_source->ports, vm->bridge,
-                                    vm->name, own);
+                                    vm->name, own,
+                                    reported_hosts_has_void_claim);
     bool stays = (own[0] && !refusal) || !lp || !lp->domain;
 
     free(refusal);

@@ -31,6 +31,9 @@ VLOG_DEFINE_THIS_MODULE(pvrdma_mobility);
  * a device that has crashed and is starting again. */
 #define GRACE_MS 2000
 
+/* A device replaces its session when QEMU connects, which may take so long. */
+#define REOPEN_MS 5000
+
 void
 mobility_uninit(struct mobility *m)
 {
@@ -63,6 +66,27 @@ set_turn(struct port *port, uint64_t number, uint64_t image)
     }
 }
 
+/* Does the start claim of 'm' hold?  Ends one that has lapsed. */
+static bool
+check_claim(struct mobility *m, bool has_device, bool has_qemu)
+{
+    bool is_over = turn_is_over(&m->turn);
+    long long int now = time_msec();
+
+    if (!m->claimed_until) {
+        return false;
+    }
+    if (has_qemu && !is_over) {
+        m->claimed_until = LLONG_MAX;
+    } else if (m->claimed_until == LLONG_MAX || now >= m->claimed_until
+               || (is_over && !has_device)) {
+        m->claimed_until = 0;
+    } else if (!has_device) {
+        m->claimed_until = MIN(m->claimed_until, now + REOPEN_MS);
+    }
+    return m->claimed_until;
+}
+
 /* Derives the flags of the turn of 'port' from its sessions.  Returns true if
  * they have changed. */
 static bool
@@ -73,13 +97,18 @@ derive_flags(struct port *port)
     const struct session *s = NULL;
     bool runs = false;
     bool used = false;
+    bool has_device = false;
+    bool waits = false;
 
     if (!old.number) {
+        m->claimed_until = 0;
         m->turn = (struct turn) { .image = old.image };
         return false;
     }
     LIST_FOR_EACH (s, node, &port->sessions) {
         if (s->greeted && !vm_session_leaves(s)) {
+            has_device |= s->vm != NULL;
+            waits |= s->vm && s->vm->presence == PORT_VM_WAITS;
             runs |= s->vm && s->vm->presence == PORT_VM_RUNS;
             used |= !s->vm || (s->vm->presence != PORT_VM_ABSENT
                                && s->vm->presence != PORT_VM_WAITS);
@@ -89,17 +118,28 @@ derive_flags(struct port *port)
     long long int now = time_msec();
     bool is_over = turn_is_over(&old);
     bool awaited = vm_session_is_awaited(port);
+    bool boots = check_claim(m, has_device, waits || runs);
 
-    m->used_until = used ? LLONG_MAX : MIN(m->used_until, now + GRACE_MS);
-    m->wanted_since = old.wanted ? m->wanted_since : now;
+    m->used_until = used || boots ? LLONG_MAX
+                                  : MIN(m->used_until, now + GRACE_MS);
+    m->wanted_since = old.wanted && !old.is_early ? m->wanted_since : now;
     m->turn.in_use = !is_over && (now < m->used_until || awaited
                                   || registry_is_resuming());
-    m->turn.wanted = is_over && runs;
-    m->turn.moving = m->turn.wanted
+    m->turn.wanted = is_over && (runs || boots);
+    m->turn.is_early = m->turn.wanted && !runs;
+    m->turn.moving = is_over && runs
                      ? now < m->wanted_since + MOBILITY_ARRIVAL_MS
                      : is_over && old.image && awaited;
     return m->turn.in_use != old.in_use || m->turn.wanted != old.wanted
-           || m->turn.moving != old.moving;
+           || m->turn.is_early != old.is_early || m->turn.moving != old.moving;
+}
+
+void
+mobility_follow_sessions(struct port *port)
+{
+    if (derive_flags(port)) {
+        registry_refresh_port_soon(port->name);
+    }
 }
 
 /* Follows the sessions that have begun or ended. */
@@ -109,9 +149,7 @@ mobility_run(void)
     struct port *port = NULL;
 
     ACTIVE_PORT_FOR_EACH (port) {
-        if (derive_flags(port)) {
-            registry_refresh_port_soon(port->name);
-        }
+        mobility_follow_sessions(port);
     }
 }
 
@@ -122,6 +160,9 @@ mobility_wait(const struct port *port)
 
     if (m->turn.moving || (m->turn.in_use && m->used_until != LLONG_MAX)) {
         poll_timer_wait(GRACE_MS / 8);
+    }
+    if (m->claimed_until) {
+        poll_timer_wait_until(m->claimed_until);
     }
 }
 
@@ -154,6 +195,9 @@ follow_database(struct port *port, const char *own_name)
         set_turn(port, 0, own->image);
         return;
     }
+    if (own->is_early && !(number & 1)) {
+        staleness_note_taken(port, number);
+    }
     set_turn(port, number, own->image);
     derive_flags(port);
     if (!o->holder_is_own
@@ -175,6 +219,10 @@ explain(const struct port *port)
     bool is_elsewhere = o->holder && !o->holder_is_own
                         && !turn_is_over(&o->latest);
 
+    if (own->is_early) {
+        return xstrdup("its VM is starting here, and waits for the cluster "
+                       "database and the host that had the port");
+    }
     if (own->wanted) {
         return is_elsewhere && o->latest.in_use
                ? xasprintf("it is in use on host %s; stop the VM there or "

@@ -39,10 +39,15 @@ struct mobility {
     long long int moved_at;     /* Its holder last changed; 0: never. */
     long long int used_until;   /* It counts as in use. */
     long long int wanted_since; /* When 'turn.wanted' became true. */
+
+    /* The claim of start-claim.h. */
+    long long int claimed_until;        /* 0: none; LLONG_MAX: by a QEMU. */
+    int64_t holder_alive_at;            /* As first read for it; 0: not yet. */
 };
 
 void mobility_uninit(struct mobility *);
 void mobility_update(struct port *, const char *own_name);
+void mobility_follow_sessions(struct port *);
 void mobility_run(void);
 void mobility_wait(const struct port *);
 

@@ -236,6 +236,15 @@ staleness_note_saved(struct port *port, uint64_t image)
     store_record(port);
 }
 
+/* This host has taken 'port' in 'turn' for a VM that has yet to boot.  The
+ * former holder awaited no image, and its row no longer counts. */
+void
+staleness_note_taken(struct port *port, uint64_t turn)
+{
+    last_state_note_run(&port->staleness.last, turn);
+    store_record(port);
+}
+
 /* Returns the answer to the device of 's', which is about to load 'image'.
  * 'answer' is PORT_VM_AGREED, or PORT_VM_STALE if 'image' is not awaited. */
 enum port_vm_answer

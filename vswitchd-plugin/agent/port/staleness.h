@@ -43,6 +43,7 @@ void staleness_announce(const struct port *, const char *news);
 
 void staleness_note_presence(const struct session *, uint32_t presence);
 void staleness_note_saved(struct port *, uint64_t image);
+void staleness_note_taken(struct port *, uint64_t turn);
 enum port_vm_answer staleness_judge_arrival(const struct session *,
                                             uint64_t image,
                                             enum port_vm_answer);

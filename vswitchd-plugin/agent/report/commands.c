@@ -11,6 +11,7 @@
 #include "agent/config/host-backup.h"
 #include "agent/config/ovs-view.h"
 #include "agent/port/registry.h"
+#include "agent/port/start-claim.h"
 #include "agent/port/vm-session.h"
 #include "agent/report/health.h"
 #include "agent/report/metrics.h"
@@ -189,6 +190,34 @@ run_allow_stuck(struct unixctl_conn *conn, int argc OVS_UNUSED,
                   error ? error : stuck_vms_allow(registry_lookup(argv[1])));
 }
 
+static void
+run_claim(struct unixctl_conn *conn, int argc OVS_UNUSED, const char *argv[],
+          void *aux OVS_UNUSED)
+{
+    static const char *const answers[] = {
+        [START_CLAIM_READY] = "ready",
+        [START_CLAIM_WAITING] = "waiting",
+        [START_CLAIM_REFUSED] = "refused",
+    };
+    const struct port *port = NULL;
+    char *error = registry_find(argv[1], &port);
+
+    if (error) {
+        reply_outcome(conn, error);
+        return;
+    }
+
+    struct json *json = json_object_create();
+    struct ds reason = DS_EMPTY_INITIALIZER;
+
+    json_object_put_string(
+        json, "answer",
+        answers[start_claim_ask(registry_lookup(argv[1]), &reason)]);
+    json_object_put_string(json, "reason", ds_cstr(&reason));
+    ds_destroy(&reason);
+    reply_json(conn, json);
+}
+
 /* Registers the commands, which tell of what 'view_' saw. */
 void
 commands_init(const struct ovs_view *view_)
@@ -204,6 +233,7 @@ commands_init(const struct ovs_view *view_)
                     NULL);
     appctl_register("pvrdma/allow-stale", NULL, 1, 1, run_allow_stale, NULL);
     appctl_register("pvrdma/allow-stuck", NULL, 1, 1, run_allow_stuck, NULL);
+    appctl_register("pvrdma/claim", "PORT", 1, 1, run_claim, NULL);
     health_init();
     metrics_init(view);
     qp_ids_init();
