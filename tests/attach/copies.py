@@ -124,6 +124,8 @@ def restores(bed):
         h1.sh(f'{ATTACH} vm companion={mac} companion-ip=10.9.0.1 vlan=7')
         h1.sh('pvrdma-ctl port-add dvs0 list peers=vm')
         saved = h1.xml('vm')
+        h1.sh('pvrdma-ctl create Host name=former features:used-nqns/dvs0/vm='
+              '\'"1,nqn.own,nqn.lost"\' features:host-nqns/dvs0/x=nqn.lost')
 
         # A domain of that name without the mark may be anybody's.
         h1.sh('virsh undefine vm; virsh define /dev/stdin', anew(plain))
@@ -134,7 +136,9 @@ def restores(bed):
             h1.refuses(take + ' vlan=8', 'other settings')
         h1.sh(f'{take}; {ATTACH} vm')
         xml, now = h1.xml('vm'), definition(h1, 'vm')
-        want(now['vlan'] == '7' and now['host-nqn'] == NQN + uuid_of(saved)
+        h1.sh('pvrdma-ctl destroy Host former')
+        want(now['vlan'] == '7'
+             and now['host-nqn'] == f'{NQN}{uuid_of(saved)},nqn.own'
              and f"<target dev='{now['companion']}'/>" in xml, (now, xml))
         h1.sh(f'pvrdma-ctl port-del dvs0 list; {DETACH} vm; {ATTACH} vm')
 

@@ -16,7 +16,7 @@ import shlex
 from typing import Any, Iterator, Optional
 
 from . import PORT_NAME, Error, complain, mark, nic, whereabouts
-from .port import OWNER_KEY, Port, find_setting, name_for, this_host
+from .port import OWNER_KEY, Port, find_setting, name_for, rows, this_host
 from .rules import Rules
 from .virsh import Domain
 
@@ -111,15 +111,31 @@ def check_successor(rules: Rules, own: Optional[mark.Mark],
                     + rules.attach_with('--take-over'))
 
 
+def used_nqns(port: Port) -> list[str]:
+    """Returns the host NQNs that the VM of 'port' has used, and that nobody
+    else claims.  common/nqn-owners.h has the keys."""
+    name = f'{port.switch}/{port.name}'
+    used, others = [], []
+    for host in rows(port.ctl('--columns=features', 'list', 'Host')):
+        for key, nqns in host['features'].items():
+            if key == 'used-nqns/' + name:
+                used += nqns.split(',')[1:]             # After the port's id.
+            elif key != 'host-nqns/' + name:
+                others += nqns.split(',')
+    return [nqn for nqn in used if nqn not in others]
+
+
 def inherited_options(rules: Rules, owner: str) -> dict[str, str]:
     """Returns the options that depend on the domain's UUID.  Arrays know the
-    VM by the host NQN of the old one."""
+    VM by the host NQN of the old one, or by the guest's own, which the guest
+    would give up for a list that lacks it."""
     port = rules.port
     row = port.row()
     options = (port.find('Port_Group', row['port_group']).get('options', {})
                if row['port_group'] else {}) | row['options']
-    nqns = [*re.split(SEPARATORS, options.get('host-nqn', '')),
-            UUID_NQN + owner]
+    listed = options.get('host-nqn', '')
+    nqns = [*re.split(SEPARATORS, listed), UUID_NQN + owner,
+            *([] if listed else used_nqns(port))]
     changes = {'host-nqn': ','.join(filter(None, dict.fromkeys(nqns)))}
     tap = options.get('companion')
     macs = [one.mac for one in nic.of_root(rules.domain.read())
