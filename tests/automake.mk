@@ -370,6 +370,7 @@ GUESTS = \
 	tests/attach/walk.py \
 	tests/support/jobs.py \
 	tests/support/libvirt_lab.py \
+	tests/support/linux_target.py \
 	tests/support/new_libvirt.py \
 	tests/kvm/run \
 	tests/qemu/aborts.py \

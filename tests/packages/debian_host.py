@@ -6,7 +6,6 @@ as for tests/kvm."""
 import base64
 import contextlib
 import shutil
-from pathlib import Path
 
 import built_qemu
 import libvirt_lab
@@ -22,7 +21,6 @@ PACKAGES = ('linux-image-amd64 openvswitch-switch libvirt-daemon '
             'liburcu8t64 libdeflate0 ibverbs-utils ibverbs-providers fuse3 '
             'needrestart')
 IMAGES = 'var/lib/libvirt/images'
-DISK_MODULES = 'virtio_pci', 'virtio_blk', 'crc32c_generic', 'ext4'
 
 # Removes work that is slow under emulation, and unrelated to the product.
 TRIM = '''find /etc/apparmor.d -maxdepth 1 -type f ! -name '*libvirt*' -delete
@@ -128,12 +126,7 @@ def make_root(bed, folder, *installations):
 
 
 def make_image(root):
-    """The root's own kernel boots unpacked, with the file "init"."""
     stock = root.make_image()
-    kernel = cache.entry(
-        'kernel', (stock.version, DISK_MODULES),
-        lambda target, _: image.install_kernel(root.path, stock.version,
-                                               DISK_MODULES, target))
-    quick = image.assemble(kernel, Path(__file__).with_name('init'), {})
+    quick = roots.make_quick_boot(root, stock.version)
     quick.arguments = stock.arguments
     return quick

@@ -9,6 +9,8 @@ from machines import PATH, cache, image, output, step
 
 BASE = ('systemd-sysv', 'udev', 'dbus', 'kmod', 'iproute2', 'initramfs-tools',
         'zstd')
+DISK_MODULES = 'virtio_pci', 'virtio_blk', 'crc32c_generic', 'ext4'
+INIT = Path(__file__).with_name('init')
 KERNEL_OPTIONS = 'root=/dev/vda rw net.ifnames=0 systemd.getty_auto=no'
 CONSOLE_UNIT = '''[Unit]
 After=multi-user.target
@@ -69,8 +71,18 @@ class Root:
                 '-drive', f'file={disk},format=raw,if=virtio,snapshot=on'])
 
 
-def make(path, suites, *installations):
-    """Returns a new Root at 'path' of the release suites[0].  Each of
+def make_quick_boot(root, version):
+    """Returns an image without a disk, in which that kernel of the root boots
+    unpacked, with the file "init"."""
+    kernel = cache.entry(
+        'kernel', (version, DISK_MODULES),
+        lambda target, _: image.install_kernel(root.path, version,
+                                               DISK_MODULES, target))
+    return image.assemble(kernel, INIT, {})
+
+
+def cached(suites, *installations):
+    """Returns the cache's entry with a root of the release suites[0].  Each of
     'installations' has the words of one "apt-get install"."""
     def fill(target, _scratch):
         mirrors = cache.mirrors()
@@ -88,8 +100,12 @@ def make(path, suites, *installations):
             for words in ' '.join(BASE), *installations:
                 root.install(words)
 
-    output('cp', '-aT', cache.entry(
-        'debian', (suites, BASE, SETTINGS, installations), fill), path)
+    return cache.entry('debian', (suites, BASE, SETTINGS, installations), fill)
+
+
+def make(path, suites, *installations):
+    """Returns a copy of that root at 'path', which has a console."""
+    output('cp', '-aT', cached(suites, *installations), path)
     root = Root(path)
     root.write('usr/local/bin/console',
                Path(__file__).with_name('console').read_text())

@@ -5,18 +5,17 @@
 The adapters are made up.  The array is the NVMe target of a second guest, on
 the switch that stands for their network."""
 import contextlib
-import dataclasses
 import os
 import signal
 
 import moves
+import linux_target
 import nvme_array
 from bed import GUEST_PORTS, end_daemon, need_namespaces
 from commands import appctl, ctl, on, try_ctl, vsctl
 from machines import migration, spawn, wait_for, workloads
 from machines.guest import Guest
-from machines.switch import Port
-from machines.workloads import DISK, NQN, NVMET
+from machines.workloads import DISK, NQN
 from nvme_array import NETS, PATHS
 from runner import case, want
 
@@ -24,15 +23,6 @@ HOSTS = 'h1', 'h2'
 UPLINKS = [(host, f'fake{n}') for host in HOSTS for n in range(len(NETS))]
 STRANGER = NETS[0] + '.99'      # An address that is not admitted.
 ROUTER = '192.168.0.254'        # On the guests' LAN.
-
-
-@dataclasses.dataclass
-class ArrayPort(Port):
-    there: tuple = ()
-    ip = PATHS[0]
-
-    def on_host(self, *command):
-        return [*self.there, *command]
 
 
 def restart_agents(bed):
@@ -69,19 +59,6 @@ def fabrics(bed, settle_ms):
         restart_agents(bed)
 
 
-def serve(array):
-    array.wait_ready()
-    workloads.serve_disk(array)
-    for n, address in enumerate(PATHS[1:], 2):
-        array.run(f'ip address add {address}/24 dev eth0')
-        array.wait_until('test $(cat /sys/class/infiniband/*/ports/1/gids/? '
-                         f'| grep -c :ffff:) = {n}')
-        array.run(f'mkdir {NVMET}/ports/{n}; cd {NVMET}/ports/{n}; '
-                  'echo ipv4 >addr_adrfam; echo rdma >addr_trtype; '
-                  f'echo {address} >addr_traddr; echo 4420 >addr_trsvcid; '
-                  f'ln -s {NVMET}/subsystems/{NQN} subsystems/')
-
-
 def connect_command(guest, address, *options):
     """Returns what "nvme connect -w" does.  An emulated machine may stand for
     longer than NVMe's default of 5 s."""
@@ -110,14 +87,11 @@ def booted(bed, settle_ms='default'):
     for name in 'abc':
         bed.stop(name)
     with fabrics(bed, settle_ms) as there, moves.traveller(bed) as guest:
-        array = Guest(bed.site, 'array', ArrayPort('array', 4, there=there))
+        array = Guest(bed.site, 'array', linux_target.port_on(there))
         bed.running['array'] = array, None
-        array.port.tool('ovs-vsctl', 'set', 'Interface', 'array',
-                        f'options:mac="{array.port.mac}"')
-        array.start_device()
-        array.start_qemu()
+        linux_target.boot(array)
         guest.start_qemu(guest.device_arguments('--migratable'))
-        serve(array)
+        linux_target.serve(array)
         yield guest, array
 
 
