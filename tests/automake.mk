@@ -684,6 +684,19 @@ EXTRA_DIST += \
 	tests/overlap/events.py \
 	tests/overlap/rounds.py \
 	tests/overlap/run \
+	tests/real-site/bed.py \
+	tests/real-site/cases.py \
+	tests/real-site/clone_build.py \
+	tests/real-site/database.py \
+	tests/real-site/domains.py \
+	tests/real-site/guest_disk.py \
+	tests/real-site/hosts.py \
+	tests/real-site/on \
+	tests/real-site/remote.py \
+	tests/real-site/run \
+	tests/real-site/stay.py \
+	tests/real-site/stock.py \
+	tests/real-site/target.py \
 	tests/site/bed.py \
 	tests/site/first_day.py \
 	tests/site/procedures.py \
