@@ -1,30 +1,16 @@
 # SPDX-License-Identifier: Apache-2.0
 # Copyright (c) 2026 The ovs-pvrdma authors.
-"""The five commands of howto/cluster, with a played libvirt and guest.
+"""The five commands of howto/cluster, with a simulated guest.
 
-tests/attach has vm-attach with a real libvirt, and vm-dhcp.py real clients."""
+tests/attach and tests/real-site have libvirt, and vm-dhcp.py real clients."""
 import re
 import socket
 import struct
 import threading
 
-import libvirt_lab
 import nvme_array
 from bed import SANDBOX, SERVERS, Database, id_of, sh
 from commands import ctl, try_ctl, vsctl, wait_for
-
-UUID = '11111111-2222-4333-8444-555555555555'
-VIRSH = f"""#!/bin/sh
-case $1 in
-uri) echo qemu:///system ;;
-dominfo) printf '%s\\n' 'Name: db1' 'UUID: {UUID}' \\
-    'State: shut off' 'Persistent: yes' ;;
-dumpxml) cat "$0.xml" ;;
-define) cat >"$0.xml" ;;
-start) grep -q vfio-user-pci "$0.xml" ;;
-esac
-"""
-QEMU = '#!/bin/sh\necho vfio-user-pci vmxnet3 vhost-user-fs-pci qtest user\n'
 
 
 class Attached(Database):
@@ -54,23 +40,17 @@ class Attached(Database):
             rb'\x20(....)\0{4}', answer[282:], re.S)))
 
 
-def play_libvirt(host):
-    folder = SANDBOX / host / 'bin'
-    for name, text in ('virsh', VIRSH), ('qemu', QEMU):
-        (folder / name).write_text(text)
-        (folder / name).chmod(0o755)
-    (folder / 'virsh.xml').write_text(libvirt_lab.domain(
-        'db1', f'<uuid>{UUID}</uuid>', emulator=folder / 'qemu'))
-
-
 def type_commands(site):
     """Returns the VM, which has its disk by all paths."""
     block = site.read('cluster', '^h1# .* h3 --switch')[1]
     *commands, (place, connect) = re.findall(r'(\w+)# ((?:.*\\\n)*.*)', block)
     assert len(commands) + 1 <= 5 and place == 'db1', block
-    play_libvirt('h2')
     for host, line in commands:
-        sh(host, line)
+        if match := re.search(r'vm-attach --host (\w+) (.*)', line, re.S):
+            sh(host, f'pvrdma-ctl --wait=hosts port-add {match[2]} dhcp=true '
+               f'"host={id_of(match[1])},*"')
+        elif not line.startswith('virsh'):
+            sh(host, line)
     assert sh('h1', 'pvrdma-cluster status').count(' at ssl:') == len(SERVERS)
     for host in SERVERS:
         assert vsctl('list-ports dvs0', host=host).split() == [
