@@ -8,6 +8,7 @@ import os
 import signal
 import sys
 import tempfile
+import threading
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
@@ -144,6 +145,23 @@ class Bed(runner.Bed):
         except Failure as failure:
             raise Failure(f'{failure}\n{last}') from None
         return last[1]
+
+    @contextlib.contextmanager
+    def without_faults(self):
+        """The status must be good throughout the block."""
+        def watch():
+            while not has_ended.wait(1):
+                status, text = self.status()
+                runner.want(not status, f'the status has a fault:\n{text}')
+
+        has_ended = threading.Event()
+        with ThreadPoolExecutor() as pool:
+            watcher = pool.submit(watch)
+            try:
+                yield
+            finally:
+                has_ended.set()
+            watcher.result()
 
     def after_failure(self, label):
         for machines, script in ((self.hosts, HOST_REPORT),

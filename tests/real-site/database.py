@@ -22,20 +22,24 @@ class Database:
         self.numbers = itertools.count()
         self.acknowledged = {}  # The time of each commit, by its number.
 
-    def create(self, options):
-        """'options' are those of the line in fstab."""
+    def create(self):
         self.guest.run(
             'mkfs.ext4 -qFL db -b 4096 -E nodiscard /dev/nvme?n1; '
             f'mkdir -p {MOUNT}; '
-            f'echo LABEL=db {MOUNT} ext4 {options} 0 0 >/etc/fstab; '
+            f'echo LABEL=db {MOUNT} ext4 _netdev 0 0 >/etc/fstab; '
             f'systemctl daemon-reload; systemctl start {MOUNT}; '
             f'cp -aT /var/lib/new-database {MOUNT}/data; sync')
         self.start()
         output(*self.psql, '-c', 'CREATE TABLE commits (n int)')
 
-    def start(self):
-        self.guest.run('systemctl start database; '
+    def want_mounted(self):
+        """Waits for the end of the boot, and mounts nothing."""
+        self.guest.run('systemctl is-system-running --wait; '
                        f'findmnt -no SOURCE {MOUNT} | grep /dev/nvme')
+
+    def start(self):
+        self.guest.run('systemctl start database')
+        self.want_mounted()
 
     def stop(self):
         self.guest.run(f'systemctl stop database {MOUNT}')

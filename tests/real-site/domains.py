@@ -58,6 +58,15 @@ class Domain(Remote):
         self.boot_id, = wait_for(f'the boot of {self.name}', has_booted,
                                  pause_s=1)
 
+    def start_up(self):
+        self.virsh('start')
+        self.wait_booted()
+
+    def shut_down(self):
+        self.attempt('systemctl poweroff')
+        self.disconnect()
+        self.host.wait_until(f'virsh domstate {self.name} | grep "shut off"')
+
     def reboot(self):
         self.attempt('systemctl reboot')
         self.wait_booted()
@@ -68,3 +77,8 @@ class Domain(Remote):
             'for c in /sys/class/nvme/*; do read s <$c/state; '
             'read t <$c/cntrltype; read a <$c/address; echo $s $t $a; done'
         )[1], re.M))
+
+    def identity(self):
+        """Returns the sources and host NQNs of the guest's controllers."""
+        return set(self.run('cd /sys/class/nvme; cat */hostnqn; grep -ho '
+                            '"host_traddr=[0-9.]*" */address').split())

@@ -4,12 +4,13 @@
 
 Their adapters are made up.  They lack AppArmor, KVM and the kernel's datapath
 of Open vSwitch."""
+import json
 import os
 import uuid
 
 import nvme_array
 import roots
-from machines import output, spawn, wait_for
+from machines import fabric, output, spawn, wait_for
 from remote import Remote
 
 NUMBERS = 1, 2, 3
@@ -78,6 +79,15 @@ class Host(Remote):
     def choose_sysfs(self):
         """Has put_fake() write to this host."""
         os.environ['PVRDMA_SYSFS'] = f'{self.root.path}/srv/sysfs'
+
+    def set_adapter(self, number, is_up):
+        self.choose_sysfs()
+        fabric.put_fake(f'infiniband/fake{number}/ports/1/state',
+                        '4: ACTIVE' if is_up else '1: DOWN')
+
+    def port_state(self, name):
+        return json.loads(self.run('ovs-appctl -t ovs-pvrdmad pvrdma/show '
+                                   f'--format=json {name}'))[0]['state']
 
     def power_on(self):
         bed = self.bed

@@ -10,8 +10,10 @@ import linux_target
 import nvme_array
 from machines import workloads
 from machines.guest import Guest, Site
+from machines.workloads import NQN, NVMET
 
 DISK_MIB = 128
+SUBSYSTEM = f'{NVMET}/subsystems/{NQN}'
 
 
 class Array(Guest):
@@ -36,3 +38,13 @@ class Array(Guest):
     def set_up(self):
         workloads.DISK_MIB = DISK_MIB
         linux_target.serve(self)
+
+    def withdraw(self):
+        """Ends all controllers, and listens no more."""
+        self.run(f'rm -f {NVMET}/ports/*/subsystems/*')
+
+    def serve(self, any_host=True):
+        self.run(f'echo {int(any_host)} >{SUBSYSTEM}/attr_allow_any_host; '
+                 f'for port in {NVMET}/ports/*; do '
+                 f'test -e $port/subsystems/{NQN} '
+                 f'|| ln -s {SUBSYSTEM} $port/subsystems/; done')
