@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # Copyright (c) 2026 The ovs-pvrdma authors.
-"""The five commands of howto/cluster, with a simulated guest.
+"""The four commands of howto/cluster, with a simulated guest.
 
 tests/attach and tests/real-site have libvirt, and vm-dhcp.py real clients."""
 import re
@@ -43,8 +43,8 @@ class Attached(Database):
 def type_commands(site):
     """Returns the VM, which has its disk by all paths."""
     block = site.read('cluster', '^h1# .* h3 --switch')[1]
-    *commands, (place, connect) = re.findall(r'(\w+)# ((?:.*\\\n)*.*)', block)
-    assert len(commands) + 1 <= 5 and place == 'db1', block
+    commands = re.findall(r'(\w+)# ((?:.*\\\n)*.*)', block)
+    assert len(commands) <= 4 and set(dict(commands)) <= set(SERVERS), block
     for host, line in commands:
         if match := re.search(r'vm-attach --host (\w+) (.*)', line, re.S):
             sh(host, f'pvrdma-ctl --wait=hosts port-add {match[2]} dhcp=true '
@@ -57,10 +57,9 @@ def type_commands(site):
             'db1', 'fake0', 'fake1']
         assert 'pvrdma-metrics.timer' in (SANDBOX / host / 'units').read_text()
 
-    vm = Attached('db1', 'h2', re.search(r'ip=([\d.]+)', block)[1])
-    array, own = re.search(r'-a (\S+) -w (\S+)', connect).groups()
-    assert array in nvme_array.PATHS and own == vm.address
-    for address in nvme_array.PATHS:    # Those of its discovery log.
+    vm = Attached('db1', 'h2', '10.0.0.1')
+    assert f'ip={vm.address}/24 arrays=array1' in ctl('export')
+    for address in nvme_array.PATHS:
         vm.ask('add to=' + address)
     vm.ask('io n=8 size=131072')
     assert vm.disk() == vm.disk_file.read_bytes()

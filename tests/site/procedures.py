@@ -53,8 +53,8 @@ def await_handover(site, n_losses):
 
 
 @procedure
-def five_commands(site):
-    """the first day takes five commands"""
+def four_commands(site):
+    """the first day takes four commands"""
     site.vms['db1'] = first_day.type_commands(site)
     site.vms['db1'].ask('start size=8192 depth=2')
     wait_for('the status', lambda: '4 of 4 live' in on(
