@@ -176,11 +176,9 @@ def second_copy(bed):
 @case('afar', 'real site - top and ping reach the VM of another host',
       after='database')
 def afar(bed):
-    """The commands use the host's full name, which SSH has yet to accept."""
+    """The database has the hosts' full names, and SSH knows the short ones."""
     database, guest = running_database(bed)
     other = bed.other_host(guest.host)
-    other.run('ssh -o StrictHostKeyChecking=accept-new '
-              f'{guest.host.name}.example.org true')
     with database.writing():
         text = other.run('pvrdma-ctl top db1')
     want(any(address in text for address in PATHS), text)

@@ -4,10 +4,11 @@
 
 A host writes its own hostname and address, so those are checked before ssh
 gets one."""
+import contextlib
 import re
 from typing import NamedTuple
 
-from . import Error
+from . import Error, run
 from .port import Port, rows
 
 
@@ -27,6 +28,19 @@ def holder(port: Port) -> str:
     return next((place.host for place in find(port)), '')
 
 
+def known_form(hostname: str, hostnames: list[str]) -> str:
+    """Drops the domain if SSH has accepted the host's key only without it."""
+    def is_known(name: str) -> bool:
+        return not run('ssh-keygen', '-F', name).returncode
+
+    short = hostname.partition('.')[0]
+    with contextlib.suppress(OSError):
+        if ([name.partition('.')[0] for name in hostnames].count(short) == 1
+                and not is_known(hostname) and is_known(short)):
+            return short
+    return hostname
+
+
 def destination(port: Port, host: str) -> str:
     """Returns the name by which ssh reaches the host with that id."""
     hosts = rows(port.ctl('list', 'Host'))
@@ -37,7 +51,8 @@ def destination(port: Port, host: str) -> str:
             if (row['name'] == host and names.count(name) == 1
                     and name != 'localhost'
                     and re.fullmatch(r'\w[\w.:-]*', name, re.ASCII)):
-                return name
+                return (known_form(name, names) if column == 'hostname'
+                        else name)
     raise Error(f'port {port.name} is on host {host}, which has no hostname '
                 'or address of its own; name it with --host')
 
