@@ -2,13 +2,14 @@
 # Copyright (c) 2026 The ovs-pvrdma authors.
 """ovs-pvrdma-guest in Debian's cloud kernels, before and after an upgrade to
 a later series.  The guest's peer is a process port."""
+import contextlib
 import functools
 import re
 import shutil
 import textwrap
 
 import roots
-from machines import spawn, wait_for
+from machines import output, spawn, wait_for
 from machines.guest import Guest, Site
 from machines.switch import Port
 from runner import SOURCE, case, want
@@ -71,10 +72,11 @@ def leaves_nic_to(guest, manager):
     guest.wait_until(f'ip address show {nic} | grep {guest.port.ip}/24')
 
 
-def boot_and_ping(bed, root, manager):
-    """Nothing but the package loads a module, or asks for the address."""
+@contextlib.contextmanager
+def booted(bed, root):
+    """Nothing but our files load a module, or ask for the address."""
     what = root.make_image()
-    logs = bed.directory / what.version
+    logs = bed.directory / f'{root.path.name}-{what.version}'
     logs.mkdir()
     port = Port('p1', 1)
     port.configure('dhcp=true', f'ip={port.ip}/24')
@@ -87,6 +89,15 @@ def boot_and_ping(bed, root, manager):
             *Q35, *guest.device_arguments('--root-port')])
         guest.wait_booted()
         rping(guest)
+        guest.run('systemctl is-active pvrdma-disks')
+        yield guest
+    finally:
+        guest.stop()
+
+
+def boot_and_ping(bed, root, manager):
+    with booted(bed, root) as guest:
+        port = guest.port
         want(not guest.run('ip route show default'), 'a default route')
 
         # The end of the sleep stands for ten minutes.
@@ -110,8 +121,6 @@ def boot_and_ping(bed, root, manager):
         driver = guest.run(f'readlink /sys/class/net/$({FALLBACK_NIC})/device/'
                            'driver')
         want('virtio_net' in driver, f'cloud-init configures {driver}')
-    finally:
-        guest.stop()
 
 
 def install(release, bed):
@@ -126,6 +135,36 @@ def install(release, bed):
     want('no RDMA driver' not in text, text)
     boot_and_ping(bed, root, 'systemd-networkd' if release == 'bookworm'
                   else 'the program')
+
+
+def with_own_driver(bed, name):
+    """Returns a root without our package, whose kernel has the driver."""
+    root = roots.Root(bed.directory / name)
+    output('cp', '-aT', bed.directory / 'bookworm', root.path)
+    root.sh('rm /var/lib/dpkg/info/ovs-pvrdma-guest.prerm; '
+            'dpkg --purge ovs-pvrdma-guest')
+    return root
+
+
+def tools(bed):
+    root = with_own_driver(bed, 'tools')
+    shutil.copy(bed.debs['ovs-pvrdma-guest-tools'], root.path / 'guest.deb')
+    root.install('/guest.deb')
+    with booted(bed, root) as guest:
+        guest.run('! dpkg -s ovs-pvrdma-guest')
+
+
+def cloud_init(bed):
+    root = with_own_driver(bed, 'cloud')
+    seed = 'var/lib/cloud/seed/nocloud/'
+    root.write(seed + 'meta-data', 'instance-id: guest\n')
+    root.write(seed + 'network-config', 'config: disabled\n')
+    root.write(seed + 'user-data', (
+        bed.options.build / 'utilities/guest/cloud-config.yaml').read_text())
+    root.sh('rm /etc/cloud/cloud-init.disabled; : >/etc/apt/sources.list')
+    with booted(bed, root) as guest:
+        guest.run('systemctl is-enabled pvrdma-disks pvrdma-nics')
+        guest.run('test -e /etc/systemd/system/pvrdma-disks.service')
 
 
 def upgrade(release, bed):
@@ -153,5 +192,10 @@ def upgrade(release, bed):
 for name in UPGRADES:
     case(f'guest-{name}', f'packages - a guest of {name} builds the driver',
          after='build')(functools.partial(install, name))
+    if name == 'bookworm':
+        case('guest-tools', 'packages - a guest with the driver needs no DKMS',
+             after='guest-bookworm')(tools)
+        case('cloud-init', "packages - cloud-init installs a guest's tools",
+             after='guest-bookworm')(cloud_init)
     case(f'kernel-{name}', f'packages - a guest of {name} upgrades its kernel',
          after=f'guest-{name}')(functools.partial(upgrade, name))
