@@ -12,8 +12,9 @@
 enum path_cause {
     PATH_CAUSE_UNKNOWN,
 
-    /* The guest has ended a queue.  That alone is no fault. */
-    PATH_CAUSE_DISCONNECTED,
+    /* A queue has ended.  That alone is no fault. */
+    PATH_CAUSE_DISCONNECTED,    /* By the guest. */
+    PATH_CAUSE_WITHDRAWN,       /* The agent has taken its route away. */
     PATH_CAUSE_NOT_OFFERED,     /* An admin queue that had no I/O queue. */
 
     /* The faults that a gateway sees. */

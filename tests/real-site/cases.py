@@ -39,7 +39,7 @@ def check_after_boot(bed):
     bed.notes.append(bed.database.check())
 
 
-def wait_named(bed, addresses, since):
+def wait_named(bed, addresses, since, cause=''):
     """Waits until the status fails for db1 and each of the addresses."""
     text = bed.wait_status(
         f'faults that name db1 and {addresses}',
@@ -48,6 +48,7 @@ def wait_named(bed, addresses, since):
             for address in addresses))
     bed.notes += [f'named after {time.monotonic() - since:.1f} s:',
                   *re.findall('^FAIL.*', text, re.M)]
+    want(text.count(cause) >= len(addresses), f'not "{cause}":\n{text}')
 
 
 def wait_mended(bed):
@@ -193,7 +194,7 @@ def lost_fabric(bed):
     with database.writing():
         try:
             guest.host.set_adapter(1, False)
-            wait_named(bed, PATHS[2:], time.monotonic())
+            wait_named(bed, PATHS[2:], time.monotonic(), 'its uplink is down')
             wait_paths(guest, PATHS[:2])
             database.wait_commits()
         finally:

@@ -644,7 +644,7 @@ connections_configure(const struct gateway_config *config_)
         if (route && c->is_answered) {
             link_set_quiescing(&c->link, route->is_ending);
         } else if (!route || route->is_ending) {
-            blame(c, PATH_CAUSE_DISCONNECTED);
+            blame(c, PATH_CAUSE_WITHDRAWN);
             c->is_over = true;
         }
     }

@@ -15,6 +15,9 @@ const struct path_cause_words path_causes[PATH_N_CAUSES] = {
     [PATH_CAUSE_DISCONNECTED] = {
         "disconnected", "the guest has disconnected it",
         "connect it in the guest, or change the port's arrays" },
+    [PATH_CAUSE_WITHDRAWN] = {
+        "withdrawn", "its uplink is down, or the switch has changed its way",
+        "check the host's adapter for that fabric, and the port's settings" },
     [PATH_CAUSE_NOT_OFFERED] = {
         "not-offered", "the array answers, but offers the guest no subsystem",
         "admit the guest's host NQN on the array" },

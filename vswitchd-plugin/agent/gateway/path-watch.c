@@ -46,6 +46,7 @@ is_satisfied(const struct path_watch *w, const struct path_facts *facts)
 
     return (!facts->is_declared || facts->is_live_elsewhere)
            && (w->cause == PATH_CAUSE_DISCONNECTED
+               || w->cause == PATH_CAUSE_WITHDRAWN
                || (had_admin && !w->needs_io));
 }
 
