@@ -64,7 +64,7 @@ def want_refusal(host, command, reason):
 
 
 def ports(host):
-    return host.run('pvrdma-ctl --bare --columns=name list Port').split()
+    return re.findall(r'(?m)^ *port (\S+)', host.run('pvrdma-ctl export'))
 
 
 @case('first-day', 'real site - the first day gives a guest four paths')
