@@ -54,6 +54,7 @@ class Host:
         self.env = self.switch.base_environment(DIR, DIR, DIR + '/bin',
                                                 self.places)
         self.env['PVRDMA_DB'] = 'tcp:%s:%d' % (database, DATABASE_PORT)
+        self.env['PVRDMA_LEAVE_MS'] = '45000'   # Emulation is slow.
         self.host = self.switch.Switch(self.daemons, self.places, '', DIR,
                                        DIR, self.env)
 

@@ -34,6 +34,16 @@ static struct vlog_rate_limit rl = VLOG_RATE_LIMIT_INIT(5, 20);
 
 #define DELAYED "goes to hca when that has been possible for a while"
 
+/* Emulated hosts give a longer time in PVRDMA_LEAVE_MS. */
+static unsigned int
+get_leave_ms(void)
+{
+    const char *text = getenv("PVRDMA_LEAVE_MS");
+    unsigned int ms = 0;
+
+    return text && str_to_uint(text, 10, &ms) ? ms : LEAVE_MS;
+}
+
 static bool
 may_return(const struct wish *w)
 {
@@ -232,7 +242,7 @@ far_move_recheck(struct channel *c)
     if (problem && is_in_use(c)
         && (elsewhere || d.answer == PORT_ANSWER_WAITING)) {
         if (!c->hca->revoke_at) {
-            c->hca->revoke_at = time_msec() + LEAVE_MS;
+            c->hca->revoke_at = time_msec() + get_leave_ms();
             far_timers_wake(c);
         }
         return true;
