@@ -26,10 +26,14 @@ def first_vm(settings=''):
 
 
 def want_refusal(guest, nqn, owner):
+    """An attempt may end before it names the NQN, as while the gateway starts.
+    """
+    def is_refused():
+        assert not guest.connects(ARRAY, 'host=' + nqn)
+        return 'the host NQN belongs to ' + owner in doctor(guest.host)
+
     before = DISK.read_bytes()
-    assert not guest.connects(ARRAY, 'host=' + nqn)
-    wait_for('the cause', lambda: 'the host NQN belongs to ' + owner
-             in doctor(guest.host))
+    wait_for('the cause', is_refused)
     assert DISK.read_bytes() == before
 
 

@@ -107,6 +107,8 @@ def test_others_act():
             with contextlib.ExitStack() as stack, ends('vm4', other), \
                     stopped(pid_of('h1', 'ovs-pvrdmad')):
                 vsctl(f'--no-wait del-port vm1 -- del-port mlx5_0 -- {words}')
+                # The server answers a client before it tells the others.
+                vsctl('list-br')
                 stack.enter_context(stopped(pid_of('h1', 'ovsdb-server')))
             await_repair()
     vsctl(peers + 'everybody')
