@@ -4,6 +4,7 @@
 #include "progress/waiter.h"
 
 #include <sched.h>
+#include <sys/param.h>
 
 #include "base/spinlock.h"
 
@@ -23,17 +24,23 @@
 
 #define MAX_TIMEOUTS 8
 
+/* Spins without a yield after a slow one, in a thread that may block. */
+#define WARY_SPINS 64
+
 static const struct spin_terms terms = {
     .worth_ns = 80 * CLOCK_NS_PER_US, .limit_ns = WAITER_SPIN_NS,
 };
 
-/* Ends the spin of a thread that may block. */
+/* Ends the spin of a thread that may block.  Beyond the limit, another thread
+ * has had the processor. */
 static void
 settle(struct waiter *waiter, bool has_found_work)
 {
-    spin_account_end(&waiter->account, terms,
-                     waiter->asked_at_ns - waiter->silent_since_ns,
+    uint64_t ns = waiter->asked_at_ns - waiter->silent_since_ns;
+
+    spin_account_end(&waiter->account, terms, MIN(ns, terms.limit_ns),
                      has_found_work);
+    waiter->n_wary_spins -= waiter->n_wary_spins != 0;
 }
 
 static bool
@@ -75,6 +82,7 @@ waiter_decide(struct waiter *waiter, uint64_t now_ns)
         return WAITER_SLEEP;
     }
     return waiter_is_crowded(waiter, now_ns) || now_ns < waiter->alone_until_ns
+           || waiter->n_wary_spins
            || now_ns - waiter->silent_since_ns < WAITER_YIELD_NS
            ? WAITER_SPIN : WAITER_YIELD;
 }
@@ -97,6 +105,7 @@ waiter_note_yield(struct waiter *waiter, uint64_t start_ns, uint64_t end_ns)
             waiter->crowded_until_ns = end_ns + CROWDED_NS;
         }
         waiter->lost_at_ns = end_ns;
+        waiter->n_wary_spins = waiter->is_poller ? 0 : WARY_SPINS;
     } else if (end_ns - start_ns < WAITER_YIELD_NS && waiter->is_poller) {
         waiter->alone_until_ns = end_ns + ALONE_NS;
     }

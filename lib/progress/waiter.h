@@ -20,8 +20,12 @@
  * (*) A poller goes on yielding, because its program may wait for something
  * that would not wake it.  It yields rarely while its yields return at once.
  *
- * A thread that may block spins only while that pays (spin-account.h).  After
- * a sleep that times out, a poller spins twice as long.
+ * A thread that may block spins only while that pays (spin-account.h).  Time
+ * without a processor is not charged, since both ends would then sleep for
+ * good on a busy host.  So that rare waits do not lose a slice each, a slow
+ * yield ends the yields of the next spins.
+ *
+ * After a sleep that times out, a poller spins twice as long.
  *
  * Place: ibv_poll_cq(), ibv_get_cq_event(), event loops and the progress
  * thread.  Each sleeps in its own way.
@@ -42,6 +46,7 @@ enum waiter_step { WAITER_SPIN, WAITER_YIELD, WAITER_SLEEP };
 struct waiter {
     bool is_poller;             /* Immutable. */
     uint8_t n_timeouts;         /* A poller's: the exponent of its spin. */
+    uint8_t n_wary_spins;       /* So many do not yield. */
     struct spin_account account;        /* Of a thread that may block. */
     uint64_t silent_since_ns;   /* When the silence began; 0: there is none. */
     uint64_t asked_at_ns;       /* The last decision, or the end of a yield. */

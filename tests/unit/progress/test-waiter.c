@@ -120,19 +120,37 @@ test_waiter_spins_while_that_pays(void)
 /* Rare pairs of requests, beside a computing thread: the second request would
  * wait for a time slice after each yield. */
 static void
-test_waiter_rare_losses_end_the_spinning(void)
+test_waiter_rare_losses_end_the_yielding(void)
 {
     struct waiter waiter = { .is_poller = false };
     unsigned int n_losses = 0;
 
     for (int i = 0; i < 1000; i++, now_ns += CLOCK_NS_PER_S) {
-        if (waiter_decide(&waiter, now_ns) != WAITER_SLEEP) {
+        if (waiter_decide(&waiter, now_ns) != WAITER_SLEEP
+            && waiter_decide(&waiter, now_ns += 10 * US) == WAITER_YIELD) {
             lose_slices(&waiter, 1);
             n_losses++;
         }
         waiter_note_work(&waiter);
     }
-    CU_ASSERT(n_losses < 20);
+    CU_ASSERT(n_losses > 0 && n_losses < 20);
+}
+
+/* A ping-pong on a busy host: each tenth spin is preempted for a slice. */
+static void
+test_waiter_preemption_is_not_charged(void)
+{
+    struct waiter waiter = { .is_poller = false };
+    unsigned int n_spins = 0;
+
+    for (int i = 1; i <= 1000; i++) {
+        if (waiter_decide(&waiter, now_ns) != WAITER_SLEEP) {
+            n_spins++;
+            waiter_decide(&waiter, now_ns += i % 10 ? 5 * US : SLICE_NS);
+        }
+        waiter_note_work(&waiter);
+    }
+    CU_ASSERT_EQUAL(n_spins, 1000);
 }
 
 /* Whatever the gaps are, spinning costs no more than what it finds is worth,
@@ -175,5 +193,6 @@ test_add_waiter(void)
     CU_ADD_TEST(suite, test_waiter_computing_poller_keeps_its_processor);
     CU_ADD_TEST(suite, test_waiter_spins_while_that_pays);
     CU_ADD_TEST(suite, test_waiter_account_bounds_the_cost);
-    CU_ADD_TEST(suite, test_waiter_rare_losses_end_the_spinning);
+    CU_ADD_TEST(suite, test_waiter_rare_losses_end_the_yielding);
+    CU_ADD_TEST(suite, test_waiter_preemption_is_not_charged);
 }

@@ -146,6 +146,21 @@ test_pace_yields_a_crowded_host(void)
     CU_ASSERT(n_losses < 10000 / 256);
 }
 
+/* The kernel's dense I/O pays for a whole processor, also on a busy host. */
+static void
+test_pace_does_not_charge_preemption(void)
+{
+    struct played p = start(false);
+
+    do_io(&p, 100, 100, 16);
+    for (int i = 0; i < 100; i++) {
+        p.now_ns += 30 * MS;
+        await(&p, 0, (struct pace_look) { .n_answers = 1,
+                                          .lost_ns = 30 * MS });
+    }
+    CU_ASSERT(spin_account_pays(&p.pace.throughout));
+}
+
 /* Plays a guest that keeps 'depth' requests under way, for 'n' rounds.
  * Returns its interrupts, and stores how many were late in '*n_latep'. */
 static int
@@ -251,6 +266,7 @@ main(void)
     CU_ADD_TEST(suite, test_pace_cost_follows_the_load);
     CU_ADD_TEST(suite, test_pace_spins_during_a_transfer);
     CU_ADD_TEST(suite, test_pace_yields_a_crowded_host);
+    CU_ADD_TEST(suite, test_pace_does_not_charge_preemption);
     CU_ADD_TEST(suite, test_pace_sleeps_unless_woken_in_vain);
     CU_ADD_TEST(suite, test_pace_batches_follow_the_depth);
     CU_ADD_TEST(suite, test_pace_settings);

@@ -77,8 +77,11 @@ pace_note_look(struct pace *pace, const struct pace_look *look)
 {
     uint32_t n = look->n_answers + look->has_sent;
 
-    spin_account_end(&pace->throughout, for_throughout,
-                     look->now_ns - pace->look_ns, look->n_answers);
+    /* A loss is not charged, and its answers show nothing about spinning. */
+    if (!look->lost_ns || pace->is_polled) {
+        spin_account_end(&pace->throughout, for_throughout,
+                         look->now_ns - pace->look_ns, look->n_answers);
+    }
     if (pace->is_spinning) {
         judge_spin(pace, look, n);
     }
