@@ -83,6 +83,7 @@ libpvrdma_base_la_SOURCES = \
 	lib/wire/port-msg-vm.h \
 	lib/wire/port-msg.c \
 	lib/wire/port-msg.h \
+	lib/wire/served-channel.h \
 	lib/wire/solicit.c \
 	lib/wire/solicit.h \
 	lib/wire/tunnel-hello.h

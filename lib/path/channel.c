@@ -80,6 +80,7 @@ channel_open_lane(struct device *device, struct channel *channel, int shm_fd,
     }
     transport->kick_fd = device->kick_fd;
     transport->ignores_acks = !device->attach.is_vm;
+    transport->signals_in_time = device_get_handler(device) != NULL;
     spin_lock(&lane->lock);
     lane_set_transport(lane, transport);
     pacer_attach(lane);

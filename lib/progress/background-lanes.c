@@ -193,6 +193,8 @@ run_round(struct device *device, struct watched_lanes *watched,
           bool is_spinning, uint64_t now_ns)
 {
     struct waiter *waiter = &watched->waiter;
+    struct device_handler *handler = device_get_handler(device);
+    bool handles = handler && handler->begin_round(handler);
     struct round round = { .work = false };
 
     for (size_t i = watched->n_active; is_spinning && i < watched->n; i++) {
@@ -202,6 +204,9 @@ run_round(struct device *device, struct watched_lanes *watched,
     }
     for (size_t i = 0; i < watched->n_active; i++) {
         serve_lane(watched->lanes[i], &round);
+    }
+    if (handles) {
+        handler->end_round(handler);
     }
     if (!round.work && !round.has_woken) {
         if (round.nap) {

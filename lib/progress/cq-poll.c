@@ -209,11 +209,11 @@ leave_lanes(struct cq *cq)
 }
 
 /* Takes up to 'n' completions out of the ring of 'cq', and, unless 'ns' is
- * NULL, the time of the first.  Returns how many. */
-static PV_NOINLINE int
-pop_ring(struct cq *cq, int n, struct wc *wc, uint64_t *ns)
+ * NULL, the time of the first.  Returns how many, and in '*has_morep' whether
+ * any are left. */
+static PV_INLINE int
+take_queued(struct cq *cq, int n, struct wc *wc, uint64_t *ns, bool *has_morep)
 {
-    struct lane *near = atomic_load_explicit(&cq->near, memory_order_acquire);
     int got = 0;
 
     spin_lock(&cq->lock);
@@ -228,7 +228,28 @@ pop_ring(struct cq *cq, int n, struct wc *wc, uint64_t *ns)
     atomic_store_explicit(&cq->tail, tail, memory_order_relaxed);
     cq_set_detour(cq, CQ_DETOUR_QUEUED, tail != head);
     spin_unlock(&cq->lock);
-    if (PV_UNLIKELY(tail != head)) {
+    *has_morep = tail != head;
+    return got;
+}
+
+/* As cq_poll(), but leaves the lanes to the progress thread. */
+int
+cq_pop(struct cq *cq, int n, struct wc *wc)
+{
+    bool has_more = false;
+
+    return take_queued(cq, n, wc, NULL, &has_more);
+}
+
+/* As take_queued(), for a poller. */
+static PV_NOINLINE int
+pop_ring(struct cq *cq, int n, struct wc *wc, uint64_t *ns)
+{
+    struct lane *near = atomic_load_explicit(&cq->near, memory_order_acquire);
+    bool has_more = false;
+    int got = take_queued(cq, n, wc, ns, &has_more);
+
+    if (PV_UNLIKELY(has_more)) {
         look_after_lanes(cq);
     } else if (got && !(near && !is_in_volley(near))) {
         waiter_stop(&self.waiter);

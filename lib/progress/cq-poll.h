@@ -15,6 +15,7 @@ struct cq_pass {
 };
 
 void cq_serve(struct cq *, struct cq_pass *);
+int cq_pop(struct cq *, int n, struct wc *);
 int cq_poll_lanes(struct cq *, int n, struct wc *);
 int cq_poll_sole(struct cq *, int n, struct wc *, struct lane *);
 int cq_poll_stamped(struct cq *, struct wc *, uint64_t *ns);

@@ -135,7 +135,9 @@ lane_check_stuck(struct lane *lane, uint64_t now_ns)
         lane->ring_after_ns = RING_AFTER_NS;
     } else if (!lane->stuck_ns) {
         lane->stuck_ns = now_ns;
-        lane->ring_after_ns = RING_AFTER_NS;    /* It was heard since. */
+        lane->ring_after_ns = lane->ring && lane->ring->awaits_answer
+                              ? RING_AFTER_MAX_NS
+                              : RING_AFTER_NS;  /* It was heard since. */
     } else if (now_ns - lane->stuck_ns > lane->ring_after_ns) {
         t->ops->ring(t);
         lane->stuck_ns = now_ns;

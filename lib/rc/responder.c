@@ -544,18 +544,17 @@ responder_flush(struct qp *qp, struct cq_poller *poller)
     rq_flush(qp, poller);
 }
 
-/* Returns true if the next ACK of 'lane' is for a single request.  Several may
- * be all that the peer's send queue holds, so their ACK must wake the peer. */
-static bool
-owes_one_request(const struct lane *lane)
+/* Returns the kind of the answer that 'qp' owes on 'lane'. */
+static enum transport_ack
+classify_ack(const struct lane *lane, const struct qp *qp)
 {
-    if (list_is_empty(&lane->ack_list)) {
-        return false;
-    }
+    const struct device_handler *handler = device_get_handler(lane->device);
 
-    const struct qp *qp = LIST_ELEMENT(lane->ack_list.next, struct qp,
-                                       resp.ack_node);
-    return chan_psn_diff(responder_ack_psn(qp), qp->resp.acked) == 1;
+    return qp->resp.syndrome || qp->resp.again ? TRANSPORT_ACK_URGENT
+           : handler && handler->answers_sends ? TRANSPORT_ACK_EARLY
+           : lane->ack_is_awaited ? TRANSPORT_ACK_URGENT
+           : chan_psn_diff(responder_ack_psn(qp), qp->resp.acked) == 1
+           ? TRANSPORT_ACK_ONE_IDLE : TRANSPORT_ACK_IDLE;
 }
 
 /* Sends the acknowledgements that are owed, as far as there is room, and
@@ -566,18 +565,20 @@ lane_flush(struct lane *lane)
     struct ring_end *ring = lane->ring;
     uint32_t n = 0;
 
-    if (PV_UNLIKELY(!lane->ack_is_awaited) && ring) {
-        ring->up.sends_idle_acks = owes_one_request(lane);
-    }
     for (; !list_is_empty(&lane->ack_list); n++) {
         struct list *node = lane->ack_list.next;
-        responder_send_owed(LIST_ELEMENT(node, struct qp, resp.ack_node));
+        struct qp *qp = LIST_ELEMENT(node, struct qp, resp.ack_node);
+
+        if (PV_UNLIKELY(ring_peer_sleeps(ring))) {
+            ring->up.ack = classify_ack(lane, qp);
+        }
+        responder_send_owed(qp);
+        if (ring) {
+            ring->up.ack = TRANSPORT_ACK_URGENT;
+        }
         if (lane->ack_list.next == node) {
             break;              /* No room. */
         }
-    }
-    if (ring) {
-        ring->up.sends_idle_acks = false;
     }
     lane->ack_is_awaited = !list_is_empty(&lane->ack_list);
     lane->ack_due_ns = 0;

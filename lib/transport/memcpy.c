@@ -27,6 +27,12 @@
 #define KEPT_SIZE (32 * 1024)
 #define KEPT_GRANULES (KEPT_SIZE / CHAN_POOL_GRANULE)
 
+/* ACKs without a doorbell must leave room for a message that has one. */
+#define MAX_UNREAD_SLOTS (CHAN_N_SLOTS / 8)
+
+/* Beyond so much payload, the peer had better copy while we do. */
+#define MAX_HELD_SIZE (32 * 1024)
+
 _Static_assert(CHAN_SMALL_POOL_SIZE >= 2 * CHAN_MAX_SEGMENT, "small pool");
 
 /* Where a pool payload lies; follows the extension in the head's body. */
@@ -89,16 +95,23 @@ n_used(const struct ring_end *lane)
 }
 
 /* Returns true if the message just published can wait for the next one that
- * wakes the peer.  Only one may: a peer that signals nothing and never polls
- * needs these ACKs to empty its send queue. */
+ * wakes the peer.  Only one may, unless the peer signals in time: one that
+ * signals nothing and never polls needs these ACKs to empty its send queue. */
 static bool
 may_lie_unread(struct ring_end *lane, uint32_t peer_asleep)
 {
-    if (!lane->up.sends_idle_acks || !(peer_asleep & CHAN_ASLEEP_NO_ACKS)) {
+    enum transport_ack ack = lane->up.ack;
+
+    if (ack == TRANSPORT_ACK_URGENT
+        || (ack != TRANSPORT_ACK_EARLY
+            && !(peer_asleep & CHAN_ASLEEP_NO_ACKS))) {
         return false;
     }
     read_consumed(lane);
-    return !lane->has_spared_bell || n_used(lane) <= 1;
+    return ack == TRANSPORT_ACK_EARLY || peer_asleep & CHAN_ASLEEP_SIGNALS
+           ? n_used(lane) <= MAX_UNREAD_SLOTS
+           : ack == TRANSPORT_ACK_ONE_IDLE
+             && (!lane->has_spared_bell || n_used(lane) <= 1);
 }
 
 /* Rings the peer, which has asked for it. */
@@ -109,16 +122,40 @@ ring_wake(struct ring_end *lane)
     uint32_t peer_asleep = atomic_load_explicit(word, memory_order_relaxed);
 
     lane->has_spared_bell = may_lie_unread(lane, peer_asleep);
-    if (lane->has_spared_bell) {
+    if (lane->has_spared_bell && lane->up.ack == TRANSPORT_ACK_EARLY) {
+        lane->awaits_answer = true;
+    } else if (lane->has_spared_bell) {
         lane->rung_at = tx_head(lane);
-        return;
-    }
+    } else if (lane->holds_bell && lane->held_size <= MAX_HELD_SIZE) {
+        lane->owes_bell = true;
+    } else {
+        bool is_last = (peer_asleep & CHAN_ASLEEP_COUNT) != 2;
 
-    bool is_last = (peer_asleep & ~CHAN_ASLEEP_NO_ACKS) != 2;
-    atomic_store_explicit(word, is_last ? 0 : peer_asleep - 1,
-                          memory_order_relaxed);
-    lane->rung_at = tx_head(lane);
-    memcpy_ring(&lane->up);
+        atomic_store_explicit(word, is_last ? 0 : peer_asleep - 1,
+                              memory_order_relaxed);
+        lane->rung_at = tx_head(lane);
+        lane->owes_bell = lane->awaits_answer = false;
+        memcpy_ring(&lane->up);
+    }
+}
+
+/* The messages until ring_release_bell() share one doorbell.  A peer that is
+ * woken by the first could take this processor, and sleep again for each. */
+void
+ring_hold_bell(struct ring_end *lane)
+{
+    lane->holds_bell = true;
+    lane->held_size = 0;
+}
+
+void
+ring_release_bell(struct ring_end *lane)
+{
+    lane->holds_bell = false;
+    if (lane->owes_bell && ring_peer_sleeps(lane)) {
+        ring_wake(lane);
+    }
+    lane->owes_bell = false;
 }
 
 /* Returns true if the peer needs no further doorbell for what was sent. */
@@ -307,6 +344,7 @@ send_pool(struct ring_end *lane, struct chan_hdr hdr,
         return error;
     }
     ref.end = lane->pool_head;
+    lane->held_size += length;
 
     uint8_t *p = lane->tx->pool + (size_t) ref.start * CHAN_POOL_GRANULE;
     for (size_t i = 0; i < n_iov; i++) {
@@ -483,8 +521,9 @@ memcpy_set_asleep(struct transport_lane *lane_, bool asleep)
     /* A second doorbell keeps the request standing over the next message. */
     uint32_t count = lane_->is_guarded ? 2 : 1;
     uint32_t flag = lane_->ignores_acks ? CHAN_ASLEEP_NO_ACKS : 0;
+    uint32_t signals = lane_->signals_in_time ? CHAN_ASLEEP_SIGNALS : 0;
     uint32_t old = atomic_exchange(&lane->rx->asleep,
-                                   asleep ? count | flag : 0);
+                                   asleep ? count | flag | signals : 0);
 
     if (!old || (old & CHAN_ASLEEP_NO_ACKS) > flag) {
         lane_->is_guarded = false;

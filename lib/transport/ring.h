@@ -43,6 +43,10 @@ struct ring_end {
     uint32_t pool_consumed;     /* Granules known to be consumed. */
     uint32_t rung_at;           /* Slots written at the last doorbell. */
     bool has_spared_bell;       /* For an ACK, since the last doorbell. */
+    bool awaits_answer;         /* An early ACK has had no doorbell yet. */
+    bool holds_bell;            /* See ring_hold_bell()... */
+    bool owes_bell;             /* ...since which a message has wanted it... */
+    uint32_t held_size;         /* ...and the pool has got so many bytes. */
     bool has_used_excess;       /* Since the last trim(). */
 
     /* Consumer. */
@@ -63,10 +67,20 @@ struct ring_end {
 
 void ring_wake(struct ring_end *);
 bool ring_has_woken(const struct ring_end *);
+void ring_hold_bell(struct ring_end *);
+void ring_release_bell(struct ring_end *);
 struct chan_slot *ring_spread(struct chan_slot *, size_t ext_size,
                               const uint8_t *src, size_t size, uint64_t phase);
 void ring_collect(uint8_t *dst, const uint8_t *src, size_t first, size_t size);
 void ring_rx_update(struct ring_end *);
+
+/* Would a message ring the peer of 'ring', which may be NULL? */
+static inline bool
+ring_peer_sleeps(const struct ring_end *ring)
+{
+    return ring && atomic_load_explicit(&ring->tx->asleep,
+                                        memory_order_relaxed);
+}
 
 /* Returns the number of slots that a body of 'size' bytes takes. */
 static inline uint32_t

@@ -198,6 +198,14 @@ struct transport_ops {
 };
 
 /* First member of every transport's lane. */
+/* Whether a message has to wake a peer that sleeps. */
+enum transport_ack : uint8_t {
+    TRANSPORT_ACK_URGENT,       /* It has; also all that is no ACK. */
+    TRANSPORT_ACK_ONE_IDLE,     /* It is for one unsignaled request... */
+    TRANSPORT_ACK_IDLE,         /* ...or for several. */
+    TRANSPORT_ACK_EARLY,        /* An answer will follow, and wake the peer. */
+};
+
 struct transport_lane {
     const struct transport_ops *ops;
     bool has_stable_memory;     /* Set by the core: payload is a guest's RAM,
@@ -234,7 +242,9 @@ struct transport_lane {
     bool ignores_acks;          /* Set by the core: set_asleep() asks for no
                                  * doorbell with an ACK that completes no
                                  * signaled request. */
-    bool sends_idle_acks;       /* Set by the core while it sends those. */
+    bool signals_in_time;       /* Set by the core: that holds however many
+                                 * such requests there are. */
+    enum transport_ack ack;     /* Set by the core while it sends an ACK. */
     bool has_excess;            /* It holds memory that trim() may free. */
     int kick_fd;                /* Set by the core: an eventfd to be written
                                  * when 'has_excess' is set; 0: none. */

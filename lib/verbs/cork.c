@@ -12,7 +12,11 @@
 void
 cork_lane(struct lane *lane, struct lane_set *corked)
 {
-    if (lane->stream.fd >= 0 && !lane->corked && corked->n < LANE_SET_MAX) {
+    if ((lane->stream.fd >= 0 || ring_peer_sleeps(lane->ring))
+        && !lane->corked && corked->n < LANE_SET_MAX) {
+        if (lane->ring) {
+            ring_hold_bell(lane->ring);
+        }
         lane->corked = true;
         corked->lanes[corked->n++] = lane;
     }
@@ -28,6 +32,22 @@ cork_doorbell(struct qp *qp, struct lane_set *corked)
     qp_unlock(qp);
 }
 
+/* As qp_unlock(), with one doorbell for all that was posted. */
+int
+cork_unlock(struct qp *qp)
+{
+    struct lane_set corked;
+
+    if (!ring_peer_sleeps(qp_lane(qp)->ring)) {
+        return qp_unlock(qp);
+    }
+    corked.n = 0;
+    cork_lane(qp_lane(qp), &corked);
+    qp_unlock(qp);
+    cork_release(&corked);
+    return 0;
+}
+
 /* Sends what the 'corked' lanes have gathered, and empties the set. */
 void
 cork_release(struct lane_set *corked)
@@ -37,6 +57,9 @@ cork_release(struct lane_set *corked)
 
         spin_lock(&lane->lock);
         lane->corked = false;
+        if (lane->ring) {
+            ring_release_bell(lane->ring);
+        }
         lane_push(lane);
         lane_end_post(lane, lane_is_left(lane));
     }

@@ -9,9 +9,10 @@
  *
  * A post normally ends by sending what its lane has gathered.  A corked lane
  * keeps that, whichever thread posts, until the cork is released or the lane
- * is served.
+ * is served.  A lane of shared memory keeps the doorbell of a sleeping peer.
  *
- * Place: a VM's poller corks the lanes on which a round finds doorbells.
+ * Place: a VM's poller corks the lanes on which a round finds doorbells, and
+ * ibv_post_send() the lane of a list.
  *
  * Thread-safety: a set is one thread's, and a lane's 'corked' is guarded by
  * its lock.  Lanes live as long as their device. */
@@ -44,6 +45,7 @@ lane_set_add(struct lane_set *set, struct lane *lane)
 
 void cork_lane(struct lane *, struct lane_set *corked);
 void cork_doorbell(struct qp *, struct lane_set *corked);
+int cork_unlock(struct qp *);
 void cork_release(struct lane_set *corked);
 
 #endif /* lib/verbs/cork.h */

@@ -207,6 +207,7 @@ struct device {
     _Atomic uint32_t control_epoch;     /* Times that all were read. */
     _Atomic unsigned int n_hand_overs[HAND_OVER_N_CAUSES];
     struct wake_list wakes;     /* Of the program, by the present visit. */
+    struct device_handler *_Atomic handler;     /* Set once; or NULL. */
 
     /* For progress/blockage.h. */
     _Atomic bool blockage_due;  /* A lane may be blocked. */

@@ -140,6 +140,18 @@ device_wait(struct device *device, uint64_t end_ns)
     return !error;
 }
 
+void
+device_set_handler(struct device *device, struct device_handler *handler)
+{
+    atomic_store(&device->handler, handler);
+}
+
+struct device_handler *
+device_get_handler(const struct device *device)
+{
+    return atomic_load(&device->handler);
+}
+
 /* Returns when everyone who had a lane when it was called has released it.
  * The mutex is held. */
 void

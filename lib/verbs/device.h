@@ -62,6 +62,18 @@ enum device_event {             /* As enum ibv_event_type. */
     EVENT_GID_CHANGE = 18,
 };
 
+/* A front end's work in the progress thread (wire/served-channel.h).  Both
+ * functions are called without a lock, around each round of visits. */
+struct device_handler {
+    bool (*begin_round)(struct device_handler *);
+    void (*end_round)(struct device_handler *);     /* If that said true. */
+    bool answers_sends;
+};
+
+/* The handler must last as long as the device. */
+void device_set_handler(struct device *, struct device_handler *);
+struct device_handler *device_get_handler(const struct device *);
+
 struct device_ops {
     /* An asynchronous event; 'object' is a qp, a cq, an srq, or NULL for the
      * port.

@@ -42,8 +42,9 @@
  *
  * 'asleep' is the number of messages, 0 to 2, for which the consumer wants its
  * doorbell rung.  The producer lowers it with each, and may set it to 0.  With
- * CHAN_ASLEEP_NO_ACKS the producer need not ring for an ACK that no request
- * has asked for.
+ * CHAN_ASLEEP_NO_ACKS the producer need not ring for one ACK of a single
+ * unsignaled request.  With CHAN_ASLEEP_SIGNALS too, that holds for all ACKs of
+ * unsignaled requests.  A producer that does not know that flag rings as before.
  *
  * Trust: every byte may change at any time under a hostile peer.  Offsets
  * and counts only; each word is read once into a copy, the copy is checked,
@@ -59,7 +60,9 @@
 #define CHAN_HEAD_BODY 48               /* Body bytes of a head slot. */
 #define CHAN_CONT_BODY 56               /* Body bytes of a continuation. */
 #define CHAN_N_MARKS 256
-#define CHAN_ASLEEP_NO_ACKS 4           /* A flag beside the count. */
+#define CHAN_ASLEEP_COUNT 3             /* A mask.  The other bits: */
+#define CHAN_ASLEEP_NO_ACKS 4
+#define CHAN_ASLEEP_SIGNALS 8
 #define CHAN_POOL_SIZE (1u << 20)       /* Power of two. */
 #define CHAN_POOL_GRANULE 64
 #define CHAN_POOL_GRANULES (CHAN_POOL_SIZE / CHAN_POOL_GRANULE)

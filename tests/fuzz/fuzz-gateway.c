@@ -57,19 +57,9 @@ step(struct fuzz_input *in)
     }
 }
 
-int
-LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+static void
+run_queue(struct fuzz_input in)
 {
-    struct fuzz_input in = { data, size };
-    struct nvme_request request;
-
-    FUZZ_CHECK(nvme_decode_request(data, size, &request)
-               || (request.depth > 1 && request.depth <= NVME_MAX_DEPTH));
-    if (size >= NVME_COMMAND_SIZE) {
-        nvme_judge_ana(data, data + NVME_COMMAND_SIZE,
-                       size - NVME_COMMAND_SIZE);
-    }
-    bed_start();
     while (in.left && !bed.violation) {
         step(&in);
     }
@@ -81,5 +71,23 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     bool is_waiting = bed.n_unpassed == 1 && bed.sent[0].number == bed.n_sent
                       && bed.sent[0].command[1] % 4 == 1;
     FUZZ_CHECK(bed.violation || bed.n_responses + is_waiting == bed.n_sent);
+}
+
+int
+LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+    const struct fuzz_input in = { data, size };
+    struct nvme_request request;
+
+    FUZZ_CHECK(nvme_decode_request(data, size, &request)
+               || (request.depth > 1 && request.depth <= NVME_MAX_DEPTH));
+    if (size >= NVME_COMMAND_SIZE) {
+        nvme_judge_ana(data, data + NVME_COMMAND_SIZE,
+                       size - NVME_COMMAND_SIZE);
+    }
+    bed_start();
+    run_queue(in);
+    bed_start_io();
+    run_queue(in);
     return 0;
 }

@@ -3,12 +3,15 @@
  */
 #include "gateway/link.h"
 
+#include <dlfcn.h>
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/eventfd.h>
 #include <sys/mman.h>
 #include <unistd.h>
+
+#include "wire/served-channel.h"
 
 #define MAX_DEVICES 16
 #define MAX_SGES 2              /* A command, and its inline data. */
@@ -35,8 +38,46 @@ fail(struct link *link, enum path_cause cause, const char *what,
 
 /* Posting. */
 
-static int
-post_send(const struct link_side *side, const struct queue_work *work,
+static void
+check_post(struct link *link, int error)
+{
+    if (error) {
+        fail(link, PATH_CAUSE_GATEWAY, "cannot post a request: ",
+             strerror(error));
+    }
+}
+
+static void
+post_gathered(struct link *link)
+{
+    struct ibv_send_wr *bad = NULL;
+
+    if (link->n_gathered) {
+        link->n_gathered = 0;
+        check_post(link, ibv_post_send(link->guest.id->qp, link->gathered,
+                                       &bad));
+    }
+}
+
+/* Adds 'wr', which has at most one SGE, to the requests to the guest. */
+static void
+gather(struct link *link, const struct ibv_send_wr *wr)
+{
+    size_t i = link->n_gathered++;
+
+    link->gathered[i] = *wr;
+    link->gathered[i].sg_list = memcpy(&link->gathered_sges[i], wr->sg_list,
+                                       wr->num_sge * sizeof *wr->sg_list);
+    if (i) {
+        link->gathered[i - 1].next = &link->gathered[i];
+    }
+    if (link->n_gathered == LINK_MAX_GATHERED) {
+        post_gathered(link);
+    }
+}
+
+static void
+post_send(struct link *link, const struct queue_work *work,
           struct ibv_send_wr *wr)
 {
     struct ibv_send_wr *bad = NULL;
@@ -55,7 +96,11 @@ post_send(const struct link_side *side, const struct queue_work *work,
             wr->invalidate_rkey = work->command->key;
         }
     }
-    return ibv_post_send(side->id->qp, wr, &bad);
+    if (work->step == QUEUE_PASS) {
+        check_post(link, ibv_post_send(link->array.id->qp, wr, &bad));
+    } else {
+        gather(link, wr);
+    }
 }
 
 static void
@@ -84,14 +129,12 @@ post(void *link_, const struct queue_work *work)
         };
     }
 
-    int error = work->step == QUEUE_CAPSULE || work->step == QUEUE_REPLY
-                ? ibv_post_recv(side->id->qp, &(struct ibv_recv_wr) {
-                      .wr_id = id, .sg_list = sges, .num_sge = n }, &bad)
-                : post_send(side, work, &(struct ibv_send_wr) {
-                      .wr_id = id, .sg_list = sges, .num_sge = n });
-    if (error) {
-        fail(link, PATH_CAUSE_GATEWAY, "cannot post a request: ",
-             strerror(error));
+    if (work->step == QUEUE_CAPSULE || work->step == QUEUE_REPLY) {
+        check_post(link, ibv_post_recv(side->id->qp, &(struct ibv_recv_wr) {
+            .wr_id = id, .sg_list = sges, .num_sge = n }, &bad));
+    } else {
+        post_send(link, work, &(struct ibv_send_wr) {
+            .wr_id = id, .sg_list = sges, .num_sge = n });
     }
 }
 
@@ -139,6 +182,7 @@ drain(const struct link_side *side)
         for (int i = 0; i < n && !side->link->has_failed; i++) {
             complete(side, &wcs[i]);
         }
+        post_gathered(side->link);
     }
     if (n < 0) {
         fail(side->link, PATH_CAUSE_GATEWAY, "cannot poll a completion queue",
@@ -188,6 +232,7 @@ resume(void *link_)
         const struct queue_facts old = queue_get_facts(link->queue);
         const char *violation = queue_resume(link->queue, clock_now_ns());
 
+        post_gathered(link);
         if (violation) {
             fail(link, PATH_CAUSE_GATEWAY, violation, "");
         }
@@ -197,8 +242,9 @@ resume(void *link_)
 }
 
 static void
-serve(const struct link_side *side)
+serve(void *side_)
 {
+    const struct link_side *side = side_;
     struct link *link = side->link;
 
     pthread_mutex_lock(&link->mutex);
@@ -227,8 +273,13 @@ static const char *
 watch_queue(struct link *link, uint64_t *due_nsp)
 {
     *due_nsp = 0;
-    return is_working(link) ? queue_watch(link->queue, clock_now_ns(), due_nsp)
-                            : NULL;
+    if (!is_working(link)) {
+        return NULL;
+    }
+
+    const char *violation = queue_watch(link->queue, clock_now_ns(), due_nsp);
+    post_gathered(link);
+    return violation;
 }
 
 /* Calls queue_watch() if that is due.  Returns the time for the next call, or
@@ -278,9 +329,22 @@ run_channel(void *channel)
     }
 }
 
+/* An adapter refuses this.  Its channel has no thread before it to spare. */
+static void
+let_progress_thread_serve(struct ibv_comp_channel *channel, bool is_guests)
+{
+    typeof(pvrdma_serve_channel) *serve_channel = dlsym(RTLD_DEFAULT,
+                                                        SERVED_CHANNEL_SYMBOL);
+
+    if (serve_channel) {
+        serve_channel(channel, (struct served_channel) {
+            .handler = serve, .answers_sends = is_guests });
+    }
+}
+
 /* Returns the channel of 'device', or NULL with errno set. */
 static struct ibv_comp_channel *
-get_channel(struct ibv_context *device)
+get_channel(struct ibv_context *device, bool is_guests)
 {
     static struct ibv_comp_channel *channels[MAX_DEVICES];
     static size_t n;
@@ -295,6 +359,7 @@ get_channel(struct ibv_context *device)
     if (n == MAX_DEVICES || !(channels[n] = ibv_create_comp_channel(device))) {
         return NULL;
     }
+    let_progress_thread_serve(channels[n], is_guests);
 
     int error = pthread_create(&thread, NULL, run_channel, channels[n]);
     if (error) {
@@ -313,7 +378,8 @@ static bool
 open_side(struct link_side *side, struct ibv_pd *pd, uint8_t *memory,
           size_t size, struct ibv_qp_cap cap)
 {
-    struct ibv_comp_channel *channel = get_channel(pd->context);
+    struct ibv_comp_channel *channel = get_channel(pd->context,
+                                                   side == &side->link->guest);
 
     if (!channel
         || !(side->cq = ibv_create_cq(

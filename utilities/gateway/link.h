@@ -9,7 +9,8 @@
  *
  * A link has its own memory for capsules and messages, and takes the payload's
  * from its portal.  Each device has a thread that sleeps on a completion
- * channel.
+ * channel.  On the VM's port the progress thread does most of that thread's
+ * work, since it wakes first (wire/served-channel.h).
  *
  * Place: connections.c opens and closes links.  queue.c says what to post.
  *
@@ -25,6 +26,7 @@
 #include "gateway/queue.h"
 
 #define LINK_FAILURE_SIZE 160
+#define LINK_MAX_GATHERED 8
 
 /* The end of a link on one device. */
 struct link_side {
@@ -45,6 +47,12 @@ struct link {
     bool is_quiescing;          /* As its queue. */
     char failure[LINK_FAILURE_SIZE];    /* Empty after a plain disconnect. */
     enum path_cause cause;      /* Of 'has_failed'. */
+
+    /* The same.  Requests to the guest, which are posted as one list before
+     * 'mutex' is released, and so share a doorbell. */
+    struct ibv_send_wr gathered[LINK_MAX_GATHERED];
+    struct ibv_sge gathered_sges[LINK_MAX_GATHERED];
+    size_t n_gathered;
 
     /* Written under 'mutex'.  Without it they are hints, which an eventfd
      * follows. */

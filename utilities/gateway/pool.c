@@ -60,6 +60,30 @@ place(struct pool *pool, struct pool_request *r)
     return false;
 }
 
+static bool
+has_waiting(const struct pool *pool)
+{
+    return !list_is_empty(&pool->waiting[LARGE])
+           || !list_is_empty(&pool->waiting[SMALL]);
+}
+
+static void
+add_woken(struct pool *pool, struct pool_user *user)
+{
+    if (list_is_empty(&user->node)) {
+        list_push_back(&pool->woken, &user->node);
+    }
+}
+
+static void
+recall(struct pool *pool)
+{
+    LIST_FOR_EACH_POP (struct pool_user, user, parked_node, &pool->parked) {
+        user->is_recalled = true;
+        add_woken(pool, user);
+    }
+}
+
 static void
 grant(struct pool *pool)
 {
@@ -71,9 +95,7 @@ grant(struct pool *pool)
             }
             list_remove(&r->node);
             list_push_back(&r->user->granted, &r->node);
-            if (list_is_empty(&r->user->node)) {
-                list_push_back(&pool->woken, &r->user->node);
-            }
+            add_woken(pool, r->user);
         }
     }
 }
@@ -93,6 +115,7 @@ pool_init(struct pool *pool)
     list_init(&pool->waiting[LARGE]);
     list_init(&pool->waiting[SMALL]);
     list_init(&pool->woken);
+    list_init(&pool->parked);
 }
 
 /* Segments. */
@@ -112,9 +135,7 @@ bool
 pool_needs_segment(struct pool *pool)
 {
     pthread_mutex_lock(&pool->mutex);
-    bool needs = pool->n_segments < pool->limit
-                 && !(list_is_empty(&pool->waiting[LARGE])
-                      && list_is_empty(&pool->waiting[SMALL]));
+    bool needs = pool->n_segments < pool->limit && has_waiting(pool);
     pthread_mutex_unlock(&pool->mutex);
     return needs;
 }
@@ -154,6 +175,9 @@ pool_age(struct pool *pool)
     for (size_t i = 0; i < pool->n_segments; i++) {
         pool->segments[i]->was_used = false;
     }
+    if (pool->n_segments > 1) {
+        recall(pool);
+    }
     pthread_mutex_unlock(&pool->mutex);
 }
 
@@ -167,6 +191,8 @@ pool_join(struct pool_user *user, void (*wake)(void *aux), void *aux)
     user->aux = aux;
     list_init(&user->node);
     list_init(&user->granted);
+    list_init(&user->parked_node);
+    user->is_recalled = false;
 }
 
 /* Withdraws the requests of 'user' that wait, and those that it has not had
@@ -187,6 +213,7 @@ pool_leave(struct pool *pool, struct pool_user *user)
         free_pages(r->segment, r->page, r->n_pages);
     }
     list_remove(&user->node);
+    list_remove(&user->parked_node);
     grant(pool);
     pthread_mutex_unlock(&pool->mutex);
 }
@@ -202,6 +229,7 @@ pool_take(struct pool *pool, struct pool_request *r)
     bool has_pages = list_is_empty(waiting) && place(pool, r);
     if (!has_pages) {
         list_push_back(waiting, &r->node);
+        recall(pool);
     }
     pthread_mutex_unlock(&pool->mutex);
     return has_pages;
@@ -232,7 +260,28 @@ pool_release(struct pool *pool, struct pool_segment *segment, uint32_t page,
     pthread_mutex_unlock(&pool->mutex);
 }
 
-/* Calls each user whose requests were granted. */
+/* Returns true if 'user' may park pages now. */
+bool
+pool_park(struct pool *pool, struct pool_user *user)
+{
+    pthread_mutex_lock(&pool->mutex);
+    bool may_park = !has_waiting(pool);
+    if (may_park && list_is_empty(&user->parked_node)) {
+        list_push_back(&pool->parked, &user->parked_node);
+    }
+    pthread_mutex_unlock(&pool->mutex);
+    return may_park;
+}
+
+/* Returns true, once, if 'user' is to release what it has parked.  A call must
+ * follow pool_next_granted(), which can take the user's wake-up away. */
+bool
+pool_take_recall(struct pool_user *user)
+{
+    return user->is_recalled && atomic_exchange(&user->is_recalled, false);
+}
+
+/* Calls each user whose requests were granted, or whose pages are recalled. */
 void
 pool_wake(struct pool *pool)
 {

@@ -16,6 +16,10 @@
  * large request waits, small ones take only the reserves.  So neither kind
  * waits for the other without end.
  *
+ * A user may *park* pages: it is done with them, but would have to ask its peer
+ * before it can release them.  The pool recalls parked pages when a request has
+ * to wait, and when it may shrink.
+ *
  * Place: queue.c takes and releases pages, and portal.c adds and removes
  * segments.  This module has no I/O and no clock.
  *
@@ -24,6 +28,7 @@
  * follow it, without any lock. */
 
 #include <pthread.h>
+#include <stdatomic.h>
 
 #include "base/list.h"
 #include "gateway/nvme.h"
@@ -51,12 +56,15 @@ struct pool_segment {
 
 /* A queue, as its pool sees it. */
 struct pool_user {
-    void (*wake)(void *aux);    /* pool_next_granted() may have something. */
+    void (*wake)(void *aux);    /* pool_next_granted() may have something, or
+                                 * pool_take_recall(). */
     void *aux;
 
     /* The pool's. */
     struct list node;           /* In the pool's 'woken', or alone. */
     struct list granted;        /* Requests that have waited. */
+    struct list parked_node;    /* In the pool's 'parked', or alone. */
+    atomic_bool is_recalled;
 };
 
 struct pool_request {
@@ -76,6 +84,7 @@ struct pool {
     size_t limit;               /* Segments from here on give no pages. */
     struct list waiting[2];     /* Large requests, and small ones. */
     struct list woken;          /* Users that pool_wake() is to call. */
+    struct list parked;         /* Users that have parked since their recall. */
 };
 
 void pool_init(struct pool *);
@@ -92,6 +101,8 @@ bool pool_take(struct pool *, struct pool_request *);
 struct pool_request *pool_next_granted(struct pool *, struct pool_user *);
 void pool_release(struct pool *, struct pool_segment *, uint32_t page,
                   uint32_t n_pages);
+bool pool_park(struct pool *, struct pool_user *);
+bool pool_take_recall(struct pool_user *);
 void pool_wake(struct pool *);
 
 #endif /* gateway/pool.h */

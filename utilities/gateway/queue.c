@@ -25,7 +25,7 @@ struct capsule {
 /* A command.  The guest may send the next one before the response to this one
  * has completed here. */
 struct io {
-    struct list node;           /* In 'idle', 'moving', 'ready', or alone. */
+    struct list node;           /* In a list of the queue, or alone. */
     struct list id_node;        /* In a bucket of 'open', until the reply. */
     struct nvme_command command;
     struct io *first, *second;  /* The other one of two fused commands. */
@@ -42,6 +42,7 @@ struct io {
     bool is_fetching;
     uint8_t n_awaited;          /* Completions of the array's QP. */
     uint32_t pass_number;       /* The queue's 'n_passed' after its PASS. */
+    uint32_t n_parked_before;   /* The queue's 'n_parked' at its last request. */
     uint64_t arrived_ns;        /* Of its capsule. */
     uint64_t posted_ns;         /* Of its last request. */
     uint64_t array_ns;          /* From its PASS to its reply. */
@@ -59,6 +60,7 @@ struct queue {
     struct list idle;           /* I/Os that are free. */
     struct list moving;         /* I/Os that wait for the window, in order. */
     struct list ready;          /* I/Os that lack only the lease, in order. */
+    struct list parked;         /* I/Os with a silent response, in order. */
     struct list open[N_BUCKETS];        /* I/Os without a reply, by id. */
     struct io *unpaired;        /* A first fused command, before the next. */
     uint32_t n_unanswered;      /* I/Os that the array is not done with. */
@@ -67,10 +69,14 @@ struct queue {
     uint32_t n_open_writes;
     uint32_t n_passed;          /* Free-running... */
     uint32_t n_retired;         /* ...and up to the last completed PASS. */
+    uint32_t n_parked;          /* Free-running... */
+    uint32_t n_unparked;        /* ...and up to the head of 'parked'. */
+    bool is_recalled;           /* The pool waits for all of 'parked'. */
     bool is_quiescing;          /* Only Keep Alive is passed. */
 
     uint64_t leased_until_ns;   /* Commands may pass before this time. */
     uint64_t probed_ns;         /* When the last probe was posted. */
+    uint32_t n_parked_probed;   /* 'n_parked' at that time. */
     bool is_probing;            /* That probe has not completed. */
 
     char host[GATEWAY_NQN_SIZE];        /* Of Connect; empty before that. */
@@ -128,6 +134,7 @@ post_io(const struct queue *q, struct io *io, struct queue_work work)
         work.segment = io->segment;
     }
     io->posted_ns = q->now_ns;
+    io->n_parked_before = q->n_parked;
     post(q, work);
 }
 
@@ -148,11 +155,102 @@ await_reply(const struct queue *q, uint32_t index)
 }
 
 static void
-respond(const struct queue *q, struct io *io)
+probe(struct queue *q)
 {
+    if (!q->is_probing) {
+        q->is_probing = true;
+        q->probed_ns = q->now_ns;
+        q->n_parked_probed = q->n_parked;
+        post(q, (struct queue_work) { .step = QUEUE_PROBE });
+    }
+}
+
+/* Responses. */
+
+static void
+count(struct queue *q, const struct io *io)
+{
+    enum gateway_op op = !io->size ? GATEWAY_OTHER
+                         : io->command.to_guest ? GATEWAY_READ : GATEWAY_WRITE;
+
+    if (!io->command.connects) {
+        q->work.n_commands[op]++;
+        q->work.n_bytes[op] += io->size;
+        q->work.array_ns += io->array_ns;
+        q->work.gateway_ns += q->now_ns - io->arrived_ns - io->array_ns;
+    }
+}
+
+/* Only a completion renews the lease.  Half of it must be left, so that the
+ * next command need not wait for a probe. */
+static bool
+may_park(struct queue *q, const struct io *io)
+{
+    return !q->config.is_admin && q->facts.is_live && !q->is_recalled
+           && q->n_parked - q->n_unparked < QUEUE_MAX_PARKED(q->config.depth)
+           && count_pages(io) <= POOL_SMALL_PAGES
+           && q->n_moving_bytes <= *q->config.window / 2
+           && q->now_ns + QUEUE_LEASE_NS / 2 < q->leased_until_ns
+           && pool_park(q->config.pool, &q->user);
+}
+
+static void
+respond(struct queue *q, struct io *io)
+{
+    bool parks = may_park(q, io);
+
     post_io(q, io, (struct queue_work) { .step = QUEUE_RESPOND,
+                                         .is_silent = parks,
                                          .message = io->response,
                                          .message_size = NVME_RESPONSE_SIZE });
+    if (parks) {
+        count(q, io);
+        list_push_back(&q->parked, &io->node);
+        q->n_parked++;
+    }
+}
+
+static void
+release_pages(const struct queue *q, struct io *io)
+{
+    if (io->segment) {
+        pool_release(q->config.pool, io->segment, io->page, count_pages(io));
+        io->segment = NULL;
+    }
+}
+
+static void
+leave_window(struct queue *q, struct io *io)
+{
+    q->n_moving_bytes -= io->piece_size;
+    io->piece_size = 0;
+}
+
+/* A request has completed that was posted when 'n_parked' was 'n_before'.  A QP
+ * completes in order, so the earlier responses have arrived too. */
+static void
+unpark(struct queue *q, uint32_t n_before)
+{
+    for (; (int32_t) (n_before - q->n_unparked) > 0; q->n_unparked++) {
+        struct io *io = list_pop(&q->parked, offsetof(struct io, node));
+
+        leave_window(q, io);
+        release_pages(q, io);
+        list_push_back(&q->idle, &io->node);
+    }
+}
+
+/* Probes if the pool or the window has need of what the parked I/Os hold. */
+static void
+check_parked(struct queue *q)
+{
+    bool is_recalled = pool_take_recall(&q->user) || q->is_recalled;
+    bool has_parked = !list_is_empty(&q->parked);
+
+    q->is_recalled = is_recalled && has_parked;
+    if (has_parked && (is_recalled || !list_is_empty(&q->moving))) {
+        probe(q);
+    }
 }
 
 /* The window. */
@@ -341,8 +439,8 @@ static void
 note_answer(struct queue *q, struct io *io)
 {
     renew_lease(q, io->posted_ns);
-    q->n_moving_bytes -= io->piece_size;
-    io->piece_size = 0;
+    leave_window(q, io);
+    unpark(q, io->n_parked_before);
 }
 
 /* Returns false, and sees to a new lease, if there is none. */
@@ -352,11 +450,7 @@ check_lease(struct queue *q)
     if (q->now_ns < q->leased_until_ns) {
         return true;
     }
-    if (!q->is_probing) {
-        q->is_probing = true;
-        q->probed_ns = q->now_ns;
-        post(q, (struct queue_work) { .step = QUEUE_PROBE });
-    }
+    probe(q);
     return false;
 }
 
@@ -424,6 +518,7 @@ queue_resume(struct queue *q, uint64_t now_ns)
         start(q, LIST_ELEMENT(r, struct io, request));
     }
     move_payloads(q);
+    check_parked(q);
     if (list_is_empty(&q->ready) || !check_lease(q)) {
         return NULL;
     }
@@ -529,32 +624,9 @@ handle_reply(struct queue *q, uint32_t index, uint32_t size)
 }
 
 static void
-release_pages(const struct queue *q, struct io *io)
-{
-    if (io->segment) {
-        pool_release(q->config.pool, io->segment, io->page, count_pages(io));
-        io->segment = NULL;
-    }
-}
-
-static void
-count(struct queue *q, const struct io *io)
-{
-    enum gateway_op op = !io->size ? GATEWAY_OTHER
-                         : io->command.to_guest ? GATEWAY_READ : GATEWAY_WRITE;
-
-    q->work.n_commands[op]++;
-    q->work.n_bytes[op] += io->size;
-    q->work.array_ns += io->array_ns;
-    q->work.gateway_ns += q->now_ns - io->arrived_ns - io->array_ns;
-}
-
-static void
 finish(struct queue *q, struct io *io)
 {
-    if (!io->command.connects) {
-        count(q, io);
-    }
+    count(q, io);
     q->facts.is_live = q->facts.is_live
                        || (nvme_response_is_success(io->response)
                            && !q->facts.refusal);
@@ -584,6 +656,7 @@ queue_complete(struct queue *q, enum queue_step step, uint32_t index,
         break;
     case QUEUE_PROBE:
         renew_lease(q, q->probed_ns);
+        unpark(q, q->n_parked_probed);
         q->is_probing = false;
         break;
     case QUEUE_PASS:
@@ -708,6 +781,7 @@ queue_create(const struct queue_config *config)
     list_init(&q->idle);
     list_init(&q->moving);
     list_init(&q->ready);
+    list_init(&q->parked);
     for (size_t i = 0; i < N_BUCKETS; i++) {
         list_init(&q->open[i]);
     }

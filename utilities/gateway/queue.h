@@ -28,6 +28,10 @@
  * posted.  So no request may wait long behind others.  The QP has at most a
  * *window* of payload to move, and a larger payload goes in pieces.
  *
+ * The completion of a response would cost a wake-up.  So a small command's is
+ * mostly silent, and the command stays *parked* with its pages until a later
+ * request completes.  A PROBE is that request if something waits for them.
+ *
  * Connect waits until the agent has judged its host NQN.  A queue has one.
  * The queue itself answers a Connect that the agent refuses, since Linux does
  * not notice a disconnect at that stage, and would wait for a minute.
@@ -66,6 +70,9 @@
  * and no wake-up, except to empty the send queue.  So many may go without. */
 #define QUEUE_MAX_SILENT 16
 #define QUEUE_ARRAY_REQUESTS(DEPTH) ((DEPTH) + QUEUE_MAX_SILENT)
+
+/* The most commands that are parked. */
+#define QUEUE_MAX_PARKED(DEPTH) MIN((DEPTH) / 2, 8)
 
 /* The bytes of its 'capsules' and its 'messages'. */
 #define QUEUE_CAPSULES_SIZE(DEPTH) \

@@ -32,6 +32,7 @@ libpvrdma_frontend_la_SOURCES = \
 	lib/frontend/libibverbs/fe-qp-ex.c \
 	lib/frontend/libibverbs/fe-qp.c \
 	lib/frontend/libibverbs/fe-query.c \
+	lib/frontend/libibverbs/fe-served.c \
 	lib/frontend/libibverbs/fe-session.c \
 	lib/frontend/libibverbs/fe-signals.h \
 	lib/frontend/libibverbs/fe-srq.c \

@@ -38,6 +38,8 @@ printf '%s\n' epoll_pwait epoll_pwait2 epoll_wait poll ppoll \
     __poll_chk __ppoll_chk >>"$tmp/expected"
 # What fe-dlsym.c has.
 echo dlsym >>"$tmp/expected"
+# What fe-served.c has.
+echo pvrdma_serve_channel >>"$tmp/expected"
 # What sanitizers.c has.
 printf '%s\n' __asan_default_options __tsan_default_suppressions \
     >>"$tmp/expected"

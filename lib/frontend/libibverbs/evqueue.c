@@ -189,6 +189,13 @@ evqueue_look(struct evqueue *q, struct list **nodep)
     return false;
 }
 
+/* After a successful evqueue_look(): the caller will look once more. */
+void
+evqueue_keep_attending(struct evqueue *q)
+{
+    q->n_attending++;
+}
+
 /* Ends what a successful evqueue_wait() or evqueue_look() began: 'node' goes
  * to the end of 'q' if it has 'more' events, else out of it.  Unlocks 'q'. */
 void

@@ -61,6 +61,7 @@ int evqueue_wait(struct evqueue *, struct list **nodep);
 bool evqueue_try(struct evqueue *, struct list **nodep);
 bool evqueue_attend(struct evqueue *);
 bool evqueue_look(struct evqueue *, struct list **nodep);
+void evqueue_keep_attending(struct evqueue *);
 void evqueue_release(struct evqueue *, struct list *node, bool more);
 void evqueue_forget(struct evqueue *, struct list *node);
 

@@ -13,6 +13,7 @@
 #include <string.h>
 
 #include "hca/express-post.h"
+#include "verbs/cork.h"
 
 #define SEND_FLAGS (IBV_SEND_FENCE | IBV_SEND_SIGNALED \
                     | IBV_SEND_SOLICITED | IBV_SEND_INLINE)
@@ -196,6 +197,7 @@ static PV_NOINLINE int
 post_list(struct fe_qp *qp, struct ibv_send_wr *wr, struct ibv_send_wr **badp)
 {
     FE_KEEP_ERRNO_FAST;
+    bool has_several = wr && wr->next;
 
     for (; wr; wr = wr->next) {
         int error = post_plain(qp, qp->core, wr, wr->num_sge, wr->send_flags)
@@ -207,7 +209,7 @@ post_list(struct fe_qp *qp, struct ibv_send_wr *wr, struct ibv_send_wr **badp)
             return error;
         }
     }
-    return qp_unlock(qp->core);
+    return has_several ? cork_unlock(qp->core) : qp_unlock(qp->core);
 }
 
 /* ibv_post_send() without 'qp''s lane, or as a thread's first call. */

@@ -154,7 +154,8 @@ fe_wait(struct fe_channel *channel, struct list **nodep,
     struct await await;
 
     pthread_testcancel();
-    if (!may_await(channel, true, &await) || !fd_blocks(queue->fd)) {
+    if (channel->served.call || !may_await(channel, true, &await)
+        || !fd_blocks(queue->fd)) {
         return evqueue_wait(queue, nodep);
     }
 

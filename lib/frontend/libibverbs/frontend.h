@@ -191,6 +191,10 @@ struct fe_channel {
     struct list cqs;            /* All; guarded by 'queue'. */
     _Atomic uint64_t event_ns;  /* When the program had an event last; 0:
                                  * never. */
+    struct {                    /* All zeros, unless fe-served.c has it. */
+        struct device_handler up;
+        void (*call)(void *cq_context);
+    } served;
 };
 
 struct fe_cq {

@@ -163,8 +163,8 @@ bed_add_segment(void)
     }
 }
 
-void
-bed_start(void)
+static void
+start(bool is_admin)
 {
     if (bed.queue) {
         queue_destroy(bed.queue);
@@ -178,10 +178,23 @@ bed_start(void)
     bed.window = QUEUE_MAX_WINDOW;
     bed.now_ns = 2 * QUEUE_LEASE_NS;
     bed.queue = queue_create(&(struct queue_config) {
-        .depth = BED_DEPTH, .is_admin = true, .capsules = capsules,
+        .depth = BED_DEPTH, .is_admin = is_admin, .capsules = capsules,
         .messages = messages, .pool = &bed.pool, .window = &bed.window,
         .post = post, .wake = wake,
     });
+}
+
+/* Begins anew with an admin queue. */
+void
+bed_start(void)
+{
+    start(true);
+}
+
+void
+bed_start_io(void)
+{
+    start(false);
 }
 
 /* The guest sends a capsule of 'size' bytes, if a receive is posted. */
@@ -222,9 +235,6 @@ bed_run_guest(void)
         bed.n_stored += work->offset + work->payload_size
                         == work->command->size;
     }
-    if (work->is_silent) {
-        return true;
-    }
     if (work->step == QUEUE_FETCH) {
         put_marks(work->payload, work->payload_size, work->command->id);
         if (work->payload_size >= 1024) {
@@ -236,6 +246,10 @@ bed_run_guest(void)
         memcpy(&bed.status, work->message + 14, sizeof bed.status);
         bed.n_responses++;
     }
+    if (work->is_silent) {
+        return true;
+    }
+    bed.n_signaled++;
     bed.proven_ns = posted_ns;
     return complete(work, 0);
 }

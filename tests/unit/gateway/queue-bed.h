@@ -51,6 +51,7 @@ extern struct bed {
     unsigned int next_number;   /* The command that must be passed next, or 0.
                                  */
     unsigned int n_sent, n_passed, n_stored, n_responses;
+    unsigned int n_signaled;    /* Completions of the guest's send queue. */
     uint32_t n_posted_bytes;    /* In 'to_guest'. */
     uint16_t status;            /* Of the last response to the guest. */
     uint32_t result;            /* Of the array's next replies. */
@@ -60,6 +61,7 @@ extern struct bed {
 } bed;
 
 void bed_start(void);
+void bed_start_io(void);
 void bed_add_segment(void);
 void bed_send(const uint8_t command[64], uint32_t size);
 bool bed_run_guest(void);

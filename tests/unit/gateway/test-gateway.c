@@ -50,6 +50,12 @@ facts(void)
 }
 
 static void
+count_wake(void *n)
+{
+    ++*(int *) n;
+}
+
+static void
 test_gateway_passes_all_kinds(void)
 {
     const uint8_t authentication_send = 5, authentication_receive = 6;
@@ -95,6 +101,82 @@ test_gateway_signals_few_commands(void)
     bed_start();
     send_as(INLINE, WRITE, 1, 4096);
     CU_ASSERT(bed.n_passed && bed.to_array.head == bed.to_array.tail);
+}
+
+/* Does 'n' reads, one after the other.  Returns the completions of the guest's
+ * send queue, each of which would wake the gateway. */
+static unsigned int
+read_in_turn(unsigned int n, uint32_t size, uint64_t gap_ns)
+{
+    unsigned int n_before = bed.n_signaled;
+
+    for (unsigned int i = 0; i < n; i++, bed.now_ns += gap_ns) {
+        send_keyed(READ, i, size);
+        reply(0, 0, true);
+    }
+    CU_ASSERT(!bed.violation && bed.n_responses == bed.n_sent);
+    CU_ASSERT(queue_get_work(bed.queue).n_commands[GATEWAY_READ] == bed.n_sent);
+    return bed.n_signaled - n_before;
+}
+
+static void
+start_live(void)
+{
+    bed_start_io();
+    read_in_turn(1, 4096, 0);
+}
+
+static void
+test_gateway_signals_few_responses(void)
+{
+    const unsigned int n = QUEUE_MAX_PARKED(BED_DEPTH) + 1;
+
+    start_live();
+    CU_ASSERT_EQUAL(read_in_turn(10 * n, 8192, 0), 10);
+    CU_ASSERT_EQUAL(read_in_turn(10, 65536, 0), 10);
+
+    /* Rare commands renew the lease in time, and so need no probe. */
+    start_live();
+    CU_ASSERT_EQUAL(read_in_turn(11, 8192, QUEUE_LEASE_NS * 2 / 5), 5);
+}
+
+/* No command waits for a later one, whatever a parked one holds. */
+static void
+test_gateway_frees_what_is_parked(void)
+{
+    enum { N = POOL_SEGMENT_PAGES / 2 };
+    struct pool_request all[N];
+    struct pool_user other;
+    int n_wakes = 0;
+
+    start_live();
+    CU_ASSERT_EQUAL(read_in_turn(1, 8192, 0), 0);
+    bed.window = 8192;
+    CU_ASSERT_EQUAL(read_in_turn(1, 8192, 0), 2);
+
+    /* Another queue needs the pages. */
+    start_live();
+    CU_ASSERT_EQUAL(read_in_turn(1, 8192, 0), 0);
+    pool_join(&other, count_wake, &n_wakes);
+    for (size_t i = 0; i < N; i++) {
+        all[i] = (struct pool_request) { .user = &other, .n_pages = 2 };
+        CU_ASSERT(pool_take(&bed.pool, &all[i]) == (i < N - 1));
+    }
+    bed_settle();
+    CU_ASSERT_FATAL(n_wakes == 1 && pool_next_granted(&bed.pool, &other));
+    for (size_t i = 0; i < N; i++) {
+        pool_release(&bed.pool, all[i].segment, all[i].page, all[i].n_pages);
+    }
+    pool_leave(&bed.pool, &other);
+
+    /* The pool may shrink. */
+    start_live();
+    bed_add_segment();
+    read_in_turn(1, 8192, 0);
+    CU_ASSERT(bed.pool.segments[0]->n_taken[1] == 2);
+    pool_age(&bed.pool);
+    bed_settle();
+    CU_ASSERT(!bed.pool.segments[0]->n_taken[1]);
 }
 
 static void
@@ -180,12 +262,6 @@ test_gateway_uses_a_new_segment(void)
     CU_ASSERT(pool_remove(&bed.pool, true) != NULL);
     pool_age(&bed.pool);
     CU_ASSERT(!pool_remove(&bed.pool, true));
-}
-
-static void
-count_wake(void *n)
-{
-    ++*(int *) n;
 }
 
 /* Another queue keeps the pool full of small commands. */
@@ -555,6 +631,8 @@ main(void)
     CU_TestInfo tests[] = {
         { "all kinds", test_gateway_passes_all_kinds },
         { "few signals", test_gateway_signals_few_commands },
+        { "few completions", test_gateway_signals_few_responses },
+        { "parked commands", test_gateway_frees_what_is_parked },
         { "no earlier data", test_gateway_gives_no_earlier_data },
         { "a full pool", test_gateway_waits_for_its_pool },
         { "fused commands", test_gateway_keeps_fused_commands_together },

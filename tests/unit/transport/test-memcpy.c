@@ -13,7 +13,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include "transport/transport-provider.h"
+#include "transport/ring.h"
 #include "unit/test-core.h"
 #include "wire/chan-shm.h"
 
@@ -270,10 +270,65 @@ test_memcpy_one_ack_spares_a_doorbell(void)
     CU_ASSERT(!send_to_1(CHAN_OP_SEND, 3, 8, 0));
     CU_ASSERT_EQUAL(*asleep, 1 | CHAN_ASLEEP_NO_ACKS);
 
-    lanes[0]->sends_idle_acks = true;
+    lanes[0]->ack = TRANSPORT_ACK_ONE_IDLE;
     CU_ASSERT(!send_to_1(CHAN_OP_ACK, 3, 0, 0));
     CU_ASSERT_EQUAL(*asleep, 1 | CHAN_ASLEEP_NO_ACKS);
     CU_ASSERT(!send_to_1(CHAN_OP_ACK, 3, 0, 0));
+    CU_ASSERT_EQUAL(*asleep, 0);
+}
+
+/* Sends ACKs of the kind 'ack' to a peer whose word is 'asleep'.  Returns how
+ * many have had no doorbell. */
+static unsigned int
+count_spared(enum transport_ack ack, uint32_t asleep)
+{
+    unsigned int n = 0;
+
+    CU_ASSERT_FATAL(!tear_down() && !set_up());
+    shm->dir[0].asleep = asleep;
+    lanes[0]->ack = ack;
+    while (!send_to_1(CHAN_OP_ACK, 3, 0, 0) && shm->dir[0].asleep == asleep) {
+        n++;
+    }
+    return n;
+}
+
+/* A doorbell comes long before the ring is full. */
+static void
+test_memcpy_many_acks_spare_a_doorbell(void)
+{
+    const uint32_t program = 2 | CHAN_ASLEEP_NO_ACKS;
+    const uint32_t gateway = program | CHAN_ASLEEP_SIGNALS;
+
+    CU_ASSERT_EQUAL(count_spared(TRANSPORT_ACK_IDLE, 2), 0);
+    CU_ASSERT_EQUAL(count_spared(TRANSPORT_ACK_IDLE, program), 0);
+    CU_ASSERT_EQUAL(count_spared(TRANSPORT_ACK_URGENT, gateway), 0);
+    CU_ASSERT_EQUAL(shm->dir[0].asleep, gateway - 1);
+    CU_ASSERT_EQUAL(count_spared(TRANSPORT_ACK_IDLE, gateway),
+                    CHAN_N_SLOTS / 8);
+    CU_ASSERT_EQUAL(count_spared(TRANSPORT_ACK_EARLY, 2), CHAN_N_SLOTS / 8);
+}
+
+static void
+test_memcpy_messages_share_a_doorbell(void)
+{
+    CU_ASSERT_FATAL(!tear_down() && !set_up());
+
+    _Atomic uint32_t *asleep = &shm->dir[0].asleep;
+    *asleep = 2;
+    ring_hold_bell(lanes[0]->ring);
+    CU_ASSERT(!send_to_1(CHAN_OP_SEND, 3, 8192, 0));
+    CU_ASSERT(!send_to_1(CHAN_OP_SEND, 3, 16, 0));
+    CU_ASSERT_EQUAL(*asleep, 2);
+    ring_release_bell(lanes[0]->ring);
+    CU_ASSERT_EQUAL(*asleep, 1);
+
+    /* Much data rings at once. */
+    ring_hold_bell(lanes[0]->ring);
+    for (int i = 0; i < 5; i++) {
+        CU_ASSERT_EQUAL(*asleep, 1);
+        CU_ASSERT(!send_to_1(CHAN_OP_SEND, 3, 8192, 0));
+    }
     CU_ASSERT_EQUAL(*asleep, 0);
 }
 
@@ -282,6 +337,8 @@ test_add_memcpy(void)
 {
     CU_pSuite suite = CU_add_suite("memcpy-doorbells", set_up, tear_down);
     CU_ADD_TEST(suite, test_memcpy_one_ack_spares_a_doorbell);
+    CU_ADD_TEST(suite, test_memcpy_many_acks_spare_a_doorbell);
+    CU_ADD_TEST(suite, test_memcpy_messages_share_a_doorbell);
 
     suite = CU_add_suite("memcpy", set_up, tear_down);
     CU_ADD_TEST(suite, test_memcpy_refuses_wrong_size);
