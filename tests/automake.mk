@@ -230,6 +230,7 @@ TESTSUITE_HELPERS = \
 	tests/system/vm/vm-gateway-ends.py \
 	tests/system/vm/vm-gateway-fabrics.py \
 	tests/system/vm/vm-gateway-stale.py \
+	tests/system/vm/vm-gateway-small.py \
 	tests/system/vm/vm-gateway-writes.py \
 	tests/system/vm/vm-gateway.py \
 	tests/system/vm/vm-large.py \

@@ -88,6 +88,7 @@ LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     bed_start();
     run_queue(in);
     bed_start_io();
+    bed_allow_inline(size % 3 * POOL_PAGE);
     run_queue(in);
     return 0;
 }

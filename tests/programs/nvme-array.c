@@ -25,7 +25,7 @@
  * the array is dropped.  It is late if its queue still delivers after that, or
  * if its capsule or data have come after the newer write was stored.
  * The file DISK.events gets a line for each write that is "held", and then
- * "stored" or "dropped", and for each that is "late". */
+ * "stored" or "dropped", and for each that is "late" or "inline". */
 
 #include <arpa/inet.h>
 #include <errno.h>
@@ -45,7 +45,8 @@
 enum { MAX_ENTRIES = 128, DISK_SIZE = 512 << 10, MAX_IO = 128 << 10 };
 enum { BLOCK = 512, N_BLOCKS = DISK_SIZE / BLOCK, TICK_MS = 250 };
 enum { WRITE = 1, READ = 2, BAD_QUEUE_SIZE = 4, INVALID_HOST = 0x4184 };
-enum { INLINE = 1, KEYED_INVALIDATE = 0x4f };
+enum { INLINE = 1, KEYED_INVALIDATE = 0x4f, IDENTIFY = 6 };
+enum { IDENTITY_SIZE = 4096, IDENTITY_SGLS = 536, IDENTITY_IOCCSZ = 1792 };
 
 struct __attribute__((packed)) capsule {
     uint8_t opcode, flags;
@@ -195,6 +196,9 @@ move_data(struct queue *q, const struct capsule *c)
             q->id, NULL, memcpy(q->data, at, size), size, q->data_mr,
             IBV_SEND_SIGNALED, c->address, c->key));
     }
+    if (c->type == INLINE) {
+        dprintf(events_fd, "inline\n");
+    }
     if (!c->hold_ms) {
         return store(q, c, at, size);
     }
@@ -203,6 +207,21 @@ move_data(struct queue *q, const struct capsule *c)
     bool is_stored = store(q, c, at, size);
     dprintf(events_fd, is_stored ? "stored\n" : "dropped\n");
     return is_stored;
+}
+
+/* Tells the size of a capsule, and that it may have data. */
+static bool
+identify(struct queue *q, const struct capsule *c)
+{
+    const uint32_t sgls = 1 << 20;
+    const uint32_t n_units = offsetof(struct capsule, response) / 16;
+
+    memset(q->data, 0, IDENTITY_SIZE);
+    memcpy(&q->data[IDENTITY_SGLS], &sgls, sizeof sgls);
+    memcpy(&q->data[IDENTITY_IOCCSZ], &n_units, sizeof n_units);
+    return await_send(q, rdma_post_write(
+        q->id, NULL, q->data, IDENTITY_SIZE, q->data_mr, IBV_SEND_SIGNALED,
+        c->address, c->key));
 }
 
 static bool
@@ -262,7 +281,9 @@ serve(void *q_)
         c->response[6] = c->id;
         c->response[7] = n == 1 && revoked && !access(revoked, F_OK)
                          ? INVALID_HOST << 1 : 0;
-        if ((is_io && !move_data(q, c)) || !respond(q, c, flags)) {
+        if ((is_io && !move_data(q, c))
+            || (c->opcode == IDENTIFY && !identify(q, c))
+            || !respond(q, c, flags)) {
             break;
         }
     }

@@ -8,9 +8,10 @@
  * Those writes have rising versions, which nvme-array checks.
  *
  *   add to=ADDRESS [queues=1] [queue=32] [nqn=] [tos=] [mtu=]
- *       [timeout=SECONDS]
+ *       [timeout=SECONDS] [identify=0]
  *               Connects a further path: an admin queue and the I/O queues, of
- *               'queue' entries each.
+ *               'queue' entries each.  A capsule has a page of data, or with
+ *               'identify' as much as the controller allows.
  *   hold path= [ms=20000] [n=1]
  *               Asks nvme-array to hold the next 'n' writes by that path,
  *               which is counted from 0.
@@ -24,7 +25,8 @@
  *               compares, and needs all extents to fit on the disk.
  *   status      Counts of that run: the paths that are live now, the fewest at
  *               any time, the paths that have ended, CLOCK_MONOTONIC at the
- *               last such end, and the longest time without a completed I/O.
+ *               last such end, the longest time without a completed I/O, and
+ *               the writes that went in capsules.
  *   wait, stop  The same after its end; "stop" starts no more I/O.
  *   io ...      "start", then "wait".
  *   dump path=  Writes what the disk must hold after "mix" to a file. */
@@ -42,6 +44,7 @@
 #include "programs/vm-nvme.h"
 
 enum { MAX_PATHS = 16, MAX_QUEUES = 65, MAX_DEPTH = 128, ADMIN_SIZE = 32 };
+enum { MAX_INLINE_PAGES = 4 };
 enum { RETRY_MS = 200, CONNECT_ID = MAX_DEPTH };
 enum { KIND_RECV = 1, KIND_SEND };
 
@@ -70,6 +73,9 @@ static struct path {
     size_t n_queues;            /* With the admin queue. */
     uint16_t size;              /* Of an I/O queue. */
     struct nvme_connect_data data;
+    bool identifies;
+    bool has_identify;          /* That command has been sent. */
+    size_t max_inline;
 
     struct queue queues[MAX_QUEUES];
     size_t n_open;              /* Queues that rdma_cm has begun to connect. */
@@ -85,7 +91,7 @@ static struct path {
 static struct job {
     bool reads, writes;
     size_t size, depth;
-    uint64_t n_left, n_busy, n_done, n_bad;
+    uint64_t n_left, n_busy, n_done, n_bad, n_inline;
     size_t n_fewest, n_losses;
     int64_t done_ms, gap_ms, lost_ms;
 } job;
@@ -173,11 +179,18 @@ static void
 submit(struct queue *q, struct slot *s, struct nvme_command command,
        size_t size)
 {
-    const struct pvrdma_sge sges[] = { sge_of(s->memory, 0, sizeof command),
-                                       sge_of(s->memory, PAGE, size) };
-    bool is_inline = command.opcode != NVME_READ && size <= MAX_INLINE
+    struct pvrdma_sge sges[1 + MAX_INLINE_PAGES] = {
+        sge_of(s->memory, 0, sizeof command),
+    };
+    bool is_inline = command.opcode != NVME_READ && size <= q->path->max_inline
                      && q != q->path->queues;
+    size_t n_pages = is_inline ? howmany(size, PAGE) : 0;
 
+    for (size_t i = 0; i < n_pages; i++) {
+        sges[1 + i] = sge_of(s->memory, (1 + i) * PAGE,
+                             MIN(PAGE, size - i * PAGE));
+    }
+    job.n_inline += is_inline && command.opcode == NVME_WRITE;
     command.flags = NVME_USES_SGL;
     command.id = s->id;
     command.sgl = (uint64_t) NVME_SGL_INLINE << 56 | size;
@@ -192,7 +205,7 @@ submit(struct queue *q, struct slot *s, struct nvme_command command,
     s->n_awaited = 2;
     s->deadline_ms = vm_kernel_now_ms() + timeout_ms;
     must(vm_driver_post_send(&q->link.qp, &(struct pvrdma_sq_wqe_hdr) {
-        .wr_id = (uint64_t) KIND_SEND << 32 | s->id, .num_sge = 1 + is_inline,
+        .wr_id = (uint64_t) KIND_SEND << 32 | s->id, .num_sge = 1 + n_pages,
         .opcode = PVRDMA_WR_SEND, .send_flags = IBV_SEND_SIGNALED,
     }, sges), "posting a command");
 }
@@ -324,6 +337,7 @@ close_path(struct path *p)
     }
     withdraw(&p->connect, p);
     p->n_open = p->n_up = 0;
+    p->has_identify = false;
     p->due_ms = vm_kernel_now_ms() + RETRY_MS;
 }
 
@@ -331,7 +345,9 @@ static void
 open_queue(struct path *p)
 {
     const uint16_t size = p->n_open ? p->size : ADMIN_SIZE;
-    const struct vm_link_init init = { 3 * size, size, 2, complete };
+    const struct vm_link_init init = {
+        3 * size, size, 1 + (p->identifies ? MAX_INLINE_PAGES : 1), complete,
+    };
     const uint16_t request[16] = { 0, p->n_open, size, size - 1 };
     struct queue *q = &p->queues[p->n_open++];
 
@@ -361,6 +377,25 @@ send_connect(struct path *p, struct queue *q)
     }, sizeof p->data);
 }
 
+/* Follows the admin queue's Connect.  Returns true when the path knows its
+ * controller. */
+static bool
+identify(struct path *p)
+{
+    const struct nvme_identity *identity = (void *) (p->connect.memory->va
+                                                     + PAGE);
+
+    if (!p->has_identify) {
+        p->has_identify = true;
+        submit(p->queues, &p->connect, (struct nvme_command) {
+            .opcode = NVME_IDENTIFY, .room = { 1 },
+        }, sizeof *identity);
+    } else if (!p->connect.queue) {
+        p->max_inline = MIN(nvme_max_inline(identity), MAX_INLINE_PAGES * PAGE);
+    }
+    return !p->connect.queue;
+}
+
 /* As in Linux, all I/O queues have their connections before the first one gets
  * NVMe's Connect command. */
 static void
@@ -376,6 +411,9 @@ grow(struct path *p)
     }
     p->n_up += p->n_up < p->n_open && p->queues[p->n_up].has_connect
                && !p->connect.queue;
+    if (p->identifies && p->n_up == 1 && p->n_open == 1 && !identify(p)) {
+        return;
+    }
     if (p->n_open < (p->n_up ? p->n_queues : 1)) {
         open_queue(p);
     } else if (p->n_up < p->n_open && !p->queues[p->n_up].has_connect) {
@@ -452,6 +490,7 @@ do_add(void)
         .n_queues = 1 + number_option("queues", 1),
         .size = number_option("queue", ADMIN_SIZE),
         .tos = number_option("tos", 0),
+        .identifies = number_option("identify", 0), .max_inline = MAX_INLINE,
         .data = { .controller = UINT16_MAX },
         .connect = { .id = CONNECT_ID, .memory = must_alloc(2 * PAGE) },
     };
@@ -527,9 +566,9 @@ static void
 do_status(void)
 {
     printf("done=%" PRIu64 " bad=%" PRIu64 " live=%zu fewest=%zu losses=%zu "
-           "lost_ms=%" PRId64 " gap_ms=%" PRId64 " error=none", job.n_done,
-           job.n_bad, count_live(), job.n_fewest, job.n_losses, job.lost_ms,
-           job.gap_ms);
+           "lost_ms=%" PRId64 " gap_ms=%" PRId64 " inline=%" PRIu64
+           " error=none", job.n_done, job.n_bad, count_live(), job.n_fewest,
+           job.n_losses, job.lost_ms, job.gap_ms, job.n_inline);
 }
 
 static void

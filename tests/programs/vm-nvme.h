@@ -19,7 +19,8 @@
 #define QUEUE_SIZE 16
 #define NVME_PORT 4420
 
-enum nvme_opcode { NVME_WRITE = 1, NVME_READ = 2, NVME_FABRICS = 0x7f };
+enum nvme_opcode { NVME_WRITE = 1, NVME_READ = 2, NVME_IDENTIFY = 6,
+                   NVME_FABRICS = 0x7f };
 enum nvme_fabrics { NVME_SET = 0, NVME_CONNECT = 1, NVME_GET = 4 };
 
 #define NVME_USES_SGL 0x40
@@ -60,6 +61,26 @@ struct nvme_response {
     uint16_t status;            /* Above the phase bit. */
 };
 
+/* The fields of Identify Controller that size a capsule. */
+struct nvme_identity {
+    uint8_t other[536];
+    uint32_t sgls;
+    uint8_t other2[1252];
+    uint32_t capsule_units;     /* Of 16 bytes, with the command. */
+    uint8_t other3[2300];
+};
+
+#define NVME_SGLS_OFFSETS (1U << 20)
+
+/* Returns the most data that a capsule may have. */
+static inline size_t
+nvme_max_inline(const struct nvme_identity *identity)
+{
+    return identity->sgls & NVME_SGLS_OFFSETS
+           ? identity->capsule_units * (size_t) 16 - sizeof(struct nvme_command)
+           : 0;
+}
+
 struct nvme_connect_data {
     uint8_t host_id[16];
     uint16_t controller;
@@ -69,6 +90,7 @@ struct nvme_connect_data {
 };
 
 _Static_assert(sizeof(struct nvme_command) == 64, "NVMe");
+_Static_assert(sizeof(struct nvme_identity) == 4096, "NVMe");
 _Static_assert(sizeof(struct nvme_response) == 16, "NVMe");
 _Static_assert(sizeof(struct nvme_connect_data) == 1024, "NVMe");
 

@@ -92,17 +92,40 @@ reject(struct rdma_cm_id *id, enum nvme_rejection why)
     rdma_reject(id, data, sizeof data);
 }
 
+static bool
+may_be_admin(const struct connection *c, const struct connection *io)
+{
+    return !c->request.queue && c->shown.subsystem == io->shown.subsystem
+           && gateway_link_is_beside(&c->shown, &io->shown);
+}
+
 /* Returns the admin queue of the I/O queue 'io', or NULL. */
 static struct connection *
 find_admin(const struct connection *io)
 {
     FOR_EACH_CONNECTION (c) {
-        if (!c->request.queue && c->shown.subsystem == io->shown.subsystem
-            && gateway_link_is_beside(&c->shown, &io->shown)) {
+        if (may_be_admin(c, io)) {
             return c;
         }
     }
     return NULL;
+}
+
+/* Returns the most data that the controller of 'io' takes in a capsule.  A
+ * guest may have several of one subsystem at one address; the least counts. */
+static uint32_t
+find_max_inline(const struct connection *io)
+{
+    uint32_t size = NVME_MAX_INLINE;
+
+    FOR_EACH_CONNECTION (c) {
+        if (may_be_admin(c, io)) {
+            const struct queue_facts facts = link_get_facts(&c->link);
+
+            size = MIN(size, facts.max_inline);
+        }
+    }
+    return size;
 }
 
 static void
@@ -481,6 +504,7 @@ read_news(void)
             struct connection *admin = c->request.queue ? find_admin(c) : NULL;
             if (admin) {
                 admin->had_io = true;
+                link_allow_inline(&c->link, find_max_inline(c));
             } else if (c->request.queue) {
                 /* A handover could take a part of a path for the whole. */
                 note_failure(&c->request, "queue %u has its admin queue on "

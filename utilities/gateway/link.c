@@ -532,6 +532,15 @@ link_leave_array(struct link *link)
     }
 }
 
+/* As queue_allow_inline(), for an open link. */
+void
+link_allow_inline(struct link *link, uint32_t size)
+{
+    pthread_mutex_lock(&link->mutex);
+    queue_allow_inline(link->queue, size);
+    pthread_mutex_unlock(&link->mutex);
+}
+
 /* As queue_set_quiescing(), for an open link.  The main thread is woken when
  * the last write has its reply. */
 void

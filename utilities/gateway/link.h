@@ -75,6 +75,7 @@ int link_open(struct link *, const struct nvme_request *);
 void link_close(struct link *);
 bool link_has_failed(struct link *);
 void link_leave_array(struct link *);
+void link_allow_inline(struct link *, uint32_t size);
 void link_set_quiescing(struct link *, bool is_quiescing);
 const char *link_get_host(const struct link *);
 void link_judge_host(struct link *, bool is_admitted);

@@ -5,6 +5,7 @@
 
 #include <arpa/inet.h>
 #include <string.h>
+#include <sys/param.h>
 
 #include "wire/cm-msg.h"
 #include "wire/gateway-msg.h"
@@ -24,7 +25,8 @@ enum { CONNECT_SUBSYSTEM = 256, CONNECT_HOST = 512, NQN_SIZE = 256 };
 enum { CONNECT_SIZE = 1024, NQN_MAX_LENGTH = 223 };
 enum { REJECTION_STATUS = 2 };
 enum { RESPONSE_RESULT = 0, RESPONSE_ID = 12, RESPONSE_STATUS = 14 };
-enum { IDENTITY_MDTS = 77, IDENTITY_IOCCSZ = 1792, IDENTITY_MSDBD = 1803 };
+enum { IDENTITY_MDTS = 77, IDENTITY_SGLS = 536, IDENTITY_IOCCSZ = 1792 };
+enum { IDENTITY_ICDOFF = 1800, IDENTITY_MSDBD = 1803 };
 
 /* Values. */
 enum { OPCODE_IDENTIFY = 6, OPCODE_FABRICS = 0x7f, FCTYPE_CONNECT = 1 };
@@ -40,6 +42,7 @@ enum { TYPE_INLINE = 1, TYPE_KEYED = 0x40, TYPE_INVALIDATE = 0x4f };
 enum { WAY_TO_ARRAY = 1, WAY_TO_GUEST = 2, WAY_MASK = 3 };
 enum { FUSE_FIRST = 1, FUSE_SECOND = 2, FUSE_MASK = 3 };
 enum { CNS_CONTROLLER = 1, IOCCSZ_UNIT = 16, MAX_MDTS = 7 };
+enum { SGLS_OFFSETS = 1 << 20 };
 
 static_assert(4096U << MAX_MDTS == NVME_MAX_TRANSFER, "in pages of 4 KiB");
 
@@ -95,13 +98,20 @@ nvme_encode_admin_request(uint8_t data[NVME_PRIVATE_SIZE])
     put_le(data + REQUEST_SQ_SIZE, 2, depth - 1);
 }
 
+static uint8_t
+get_way(const uint8_t capsule[NVME_COMMAND_SIZE])
+{
+    return capsule[capsule[COMMAND_OPCODE] == OPCODE_FABRICS ? COMMAND_FCTYPE
+                                                             : COMMAND_OPCODE]
+           & WAY_MASK;
+}
+
 void
 nvme_decode_command(const uint8_t capsule[NVME_COMMAND_SIZE], bool is_admin,
                     struct nvme_command *c)
 {
     uint8_t opcode = capsule[COMMAND_OPCODE], type = capsule[SGL_TYPE];
-    uint8_t way = (opcode == OPCODE_FABRICS ? capsule[COMMAND_FCTYPE] : opcode)
-                  & WAY_MASK;
+    uint8_t way = get_way(capsule);
     uint32_t size = get_le(capsule + SGL_SIZE, 3);
 
     *c = (struct nvme_command) {
@@ -149,6 +159,22 @@ nvme_set_buffer(uint8_t capsule[NVME_COMMAND_SIZE], uint64_t address,
     put_le(capsule + SGL_SIZE, 3, size);
     put_le(capsule + SGL_KEY, 4, size ? key : 0);
     capsule[SGL_TYPE] = TYPE_KEYED;
+}
+
+/* The 'size' bytes that came behind an inline command are in a buffer.  Makes
+ * the command name its part of that.  Returns false, and names no buffer, if an
+ * array would have refused the capsule. */
+bool
+nvme_move_inline(uint8_t capsule[NVME_COMMAND_SIZE], uint64_t address,
+                 uint32_t size, uint32_t key)
+{
+    uint64_t offset = get_le(capsule + SGL_ADDRESS, 8);
+    uint32_t length = get_le(capsule + SGL_SIZE, 4);
+    bool fits = get_way(capsule) == WAY_TO_ARRAY && offset <= size
+                && length <= size - offset;
+
+    nvme_set_buffer(capsule, address + offset, fits ? length : 0, key);
+    return fits;
 }
 
 uint16_t
@@ -249,23 +275,31 @@ nvme_judge_ana(const uint8_t command[NVME_COMMAND_SIZE], const uint8_t *log,
            : !has_accessible ? GATEWAY_ANA_NONE : sum | 1U << 31;
 }
 
-/* Lowers the limits in the data of Identify Controller to the gateway's: the
- * size of a transfer and of a capsule, and one descriptor for a command. */
-void
-nvme_limit_controller(uint8_t *identity, size_t size)
+/* Puts the gateway's limits into the data of Identify Controller: the size of a
+ * transfer at most, one descriptor for a command, and the size of a capsule.
+ * Returns the bytes that the array itself takes right behind a command. */
+uint32_t
+nvme_adapt_controller(uint8_t *identity, size_t size)
 {
-    const uint32_t max_ioccsz = NVME_MAX_CAPSULE / IOCCSZ_UNIT;
-
     if (size <= IDENTITY_MSDBD) {
-        return;
+        return 0;
     }
     if (!identity[IDENTITY_MDTS] || identity[IDENTITY_MDTS] > MAX_MDTS) {
         identity[IDENTITY_MDTS] = MAX_MDTS;
     }
-    if (get_le(identity + IDENTITY_IOCCSZ, 4) > max_ioccsz) {
-        put_le(identity + IDENTITY_IOCCSZ, 4, max_ioccsz);
-    }
     identity[IDENTITY_MSDBD] = 1;
+
+    uint64_t capsule = get_le(identity + IDENTITY_IOCCSZ, 4) * IOCCSZ_UNIT;
+    uint32_t sgls = get_le(identity + IDENTITY_SGLS, 4);
+    bool takes_data = sgls & SGLS_OFFSETS
+                      && !get_le(identity + IDENTITY_ICDOFF, 2);
+    if (capsule < NVME_COMMAND_SIZE) {
+        return 0;               /* A discovery controller has no I/O queues. */
+    }
+    put_le(identity + IDENTITY_IOCCSZ, 4, NVME_MAX_CAPSULE / IOCCSZ_UNIT);
+    put_le(identity + IDENTITY_ICDOFF, 2, 0);
+    put_le(identity + IDENTITY_SGLS, 4, sgls | SGLS_OFFSETS);
+    return takes_data ? MIN(capsule, NVME_MAX_CAPSULE) - NVME_COMMAND_SIZE : 0;
 }
 
 /* Returns a number for the subsystem and the host that a Connect command's

@@ -22,8 +22,9 @@
 #define NVME_RESPONSE_SIZE 16
 #define NVME_PRIVATE_SIZE 32    /* Of rdma_cm's request and reply. */
 
-/* The gateway's limits.  A guest learns them by nvme_limit_controller(). */
-#define NVME_MAX_CAPSULE (NVME_COMMAND_SIZE + 16384)
+/* The gateway's limits.  A guest learns them by nvme_adapt_controller(). */
+#define NVME_MAX_INLINE 16384
+#define NVME_MAX_CAPSULE (NVME_COMMAND_SIZE + NVME_MAX_INLINE)
 #define NVME_MAX_TRANSFER (512U << 10)
 
 #define NVME_MAX_DEPTH 4096
@@ -74,6 +75,8 @@ void nvme_decode_command(const uint8_t capsule[NVME_COMMAND_SIZE],
                          bool is_admin, struct nvme_command *);
 void nvme_set_buffer(uint8_t capsule[NVME_COMMAND_SIZE], uint64_t address,
                      uint32_t size, uint32_t key);
+bool nvme_move_inline(uint8_t capsule[NVME_COMMAND_SIZE], uint64_t address,
+                      uint32_t size, uint32_t key);
 uint16_t nvme_response_id(const uint8_t response[NVME_RESPONSE_SIZE]);
 bool nvme_response_is_success(const uint8_t response[NVME_RESPONSE_SIZE]);
 bool nvme_response_is_ana(const uint8_t response[NVME_RESPONSE_SIZE]);
@@ -82,7 +85,7 @@ enum path_cause nvme_judge_connect(const uint8_t response[NVME_RESPONSE_SIZE],
 void nvme_encode_refusal(uint16_t id, uint8_t response[NVME_RESPONSE_SIZE]);
 uint32_t nvme_judge_ana(const uint8_t command[NVME_COMMAND_SIZE],
                         const uint8_t *log, size_t size);
-void nvme_limit_controller(uint8_t *identity, size_t size);
+uint32_t nvme_adapt_controller(uint8_t *identity, size_t size);
 uint64_t nvme_hash_subsystem(const uint8_t *connect_data, size_t size);
 const char *nvme_get_host(const uint8_t command[NVME_COMMAND_SIZE],
                           const uint8_t *connect_data, size_t size);

@@ -72,6 +72,7 @@ struct queue {
     uint32_t n_parked;          /* Free-running... */
     uint32_t n_unparked;        /* ...and up to the head of 'parked'. */
     bool is_recalled;           /* The pool waits for all of 'parked'. */
+    uint32_t max_inline;        /* The most data in a capsule to the array. */
     bool is_quiescing;          /* Only Keep Alive is passed. */
 
     uint64_t leased_until_ns;   /* Commands may pass before this time. */
@@ -461,7 +462,12 @@ pass(struct queue *q, struct io *io)
     if (io->command.connects) {
         q->facts.subsystem = nvme_hash_subsystem(payload(io), io->size);
     }
-    if (!io->command.is_inline) {
+    if (io->command.is_inline && io->size > q->max_inline) {
+        io->command.is_inline = false;
+        io->command.is_unfit = !nvme_move_inline(
+            command_data(q, io), (uintptr_t) payload(io), io->size,
+            io->segment->key);
+    } else if (!io->command.is_inline) {
         nvme_set_buffer(command_data(q, io), (uintptr_t) payload(io), io->size,
                         io->size ? io->segment->key : 0);
     }
@@ -589,7 +595,7 @@ respond_if_due(struct queue *q, struct io *io)
     }
     if (io->command.to_guest && nvme_response_is_success(io->response)) {
         if (io->command.identifies) {
-            nvme_limit_controller(payload(io), io->size);
+            q->facts.max_inline = nvme_adapt_controller(payload(io), io->size);
         } else if (io->command.reads_ana) {
             uint32_t ana = nvme_judge_ana(command_data(q, io), payload(io),
                                           io->size);
@@ -612,8 +618,9 @@ handle_reply(struct queue *q, uint32_t index, uint32_t size)
         return "the array sent a response that answers no command";
     }
     if (io->command.is_unfit && nvme_response_is_success(reply)) {
-        return "the guest sent a command with more than 512 KiB or with a "
-               "list of descriptors, and the array did not refuse it";
+        return "the guest sent a command with more than 512 KiB, with a list "
+               "of descriptors or with data outside its capsule, and the "
+               "array did not refuse it";
     }
     memcpy(io->response, reply, sizeof io->response);
     io->array_ns = q->now_ns - io->posted_ns;
@@ -696,6 +703,13 @@ queue_watch(struct queue *q, uint64_t now_ns, uint64_t *due_nsp)
     return NULL;
 }
 
+/* The array's controller takes 'size' bytes behind a command. */
+void
+queue_allow_inline(struct queue *q, uint32_t size)
+{
+    q->max_inline = size;
+}
+
 /* A quiescing queue keeps the guest's commands, but for Keep Alive.  After
  * the end of that, queue_resume() passes them. */
 void
@@ -774,6 +788,7 @@ queue_create(const struct queue_config *config)
         return NULL;
     }
     q->config = *config;
+    q->max_inline = config->is_admin ? NVME_MAX_INLINE : 0;
     q->capsules = capsules;
     q->ios = ios;
     pool_join(&q->user, config->wake, config->aux);

@@ -36,6 +36,10 @@
  * The queue itself answers a Connect that the agent refuses, since Linux does
  * not notice a disconnect at that stage, and would wait for a minute.
  *
+ * A guest may put more data into a capsule than the array takes in one.  The
+ * array then fetches those from the pool.  It fetches all until
+ * queue_allow_inline(), since every array can do that.
+ *
  * A capsule is copied out of its receive, which is posted again at once.  So a
  * deep queue needs no more than QUEUE_RECEIVES().  In a longer burst the
  * guest's QP gets an RNR NAK, and repeats its capsule later.
@@ -127,6 +131,7 @@ struct queue_facts {
     enum path_cause refusal;    /* Of Connect, or PATH_CAUSE_UNKNOWN. */
     bool is_heard;              /* The array has answered a command. */
     uint32_t ana;               /* As in struct gateway_link. */
+    uint32_t max_inline;        /* By Identify Controller, or 0. */
 
     /* The guest's QP has acknowledged a response of success, and there is
      * no 'refusal'.  The first command is Connect, and the guest uses no path
@@ -142,6 +147,7 @@ const char *queue_complete(struct queue *, enum queue_step, uint32_t index,
                            uint32_t size, uint64_t now_ns);
 const char *queue_resume(struct queue *, uint64_t now_ns);
 const char *queue_watch(struct queue *, uint64_t now_ns, uint64_t *due_nsp);
+void queue_allow_inline(struct queue *, uint32_t size);
 void queue_set_quiescing(struct queue *, bool is_quiescing);
 
 const char *queue_get_host(const struct queue *);

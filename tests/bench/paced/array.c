@@ -22,7 +22,8 @@ struct capsule {
     uint64_t due_ns;
 };
 
-static uint64_t disk[N_EXTENTS][IO_WORDS];
+/* The last extent is for Identify, which offers no data in capsules. */
+static uint64_t disk[N_EXTENTS + 1][IO_WORDS];
 static struct ibv_mr *disk_mr;
 static struct ibv_cq *cq;
 static struct list at_disk;     /* The oldest first. */
@@ -36,7 +37,8 @@ await_command(struct capsule *c)
 static uint64_t *
 find_extent(const struct nvme_command *command)
 {
-    return disk[command->io.first * BLOCK / IO_SIZE % N_EXTENTS];
+    return disk[command->opcode == NVME_IDENTIFY ? N_EXTENTS
+                : command->io.first * BLOCK / IO_SIZE % N_EXTENTS];
 }
 
 /* As in Linux's nvmet-rdma, a read's data and its response are one post. */
@@ -62,7 +64,7 @@ respond(struct capsule *c)
 
     await_command(c);
     CHECK(!ibv_post_send(c->id->qp,
-                         command.opcode == NVME_READ ? &write : &send, &bad));
+                         command.opcode == NVME_WRITE ? &send : &write, &bad));
 }
 
 /* A write's data are fetched first. */
@@ -153,6 +155,8 @@ main(int argc, char *argv[])
     for (size_t i = 0; i < N_EXTENTS; i++) {
         disk[i][0] = disk[i][IO_WORDS - 1] = i * IO_SIZE;
     }
+    memcpy(disk[N_EXTENTS], &(struct nvme_identity) { .capsule_units = 4 },
+           sizeof(struct nvme_identity));
     CHECK(events && argc == 2 && inet_aton(argv[1], &own.sin_addr));
     CHECK(!rdma_create_id(events, &listener, NULL, RDMA_PS_TCP)
           && !rdma_bind_addr(listener, (struct sockaddr *) &own)

@@ -49,6 +49,8 @@ struct vm_kernel kernel;
 static struct slot slots[MAX_DEPTH];
 static struct vm_link admin, io;
 static struct vm_buffer *capsules;      /* Commands; from PAGE on responses. */
+static struct vm_link *queue = &admin;  /* That takes the commands. */
+static size_t max_inline;
 static int socket_fd = -1;
 static uint64_t samples[MAX_SAMPLES];
 static size_t n_busy, n_done;
@@ -62,7 +64,7 @@ get_offset(const struct slot *s)
 static void
 finish(const struct slot *s, const uint64_t *words)
 {
-    CHECK(s->command.opcode == NVME_WRITE
+    CHECK(s->command.opcode != NVME_READ
           || (words[0] == get_offset(s)
               && words[IO_WORDS - 1] == get_offset(s)));
     samples[n_done++ % MAX_SAMPLES] = clock_now_ns() - s->start_ns;
@@ -86,7 +88,7 @@ post_receive(uint32_t index)
     const size_t size = sizeof(struct nvme_response);
     const struct pvrdma_sge sge = get_capsule(PAGE + index * size, size);
 
-    CHECK(!vm_driver_post_recv(&io.qp, WR_ID(KIND_RECV, index), &sge, 1));
+    CHECK(!vm_driver_post_recv(&queue->qp, WR_ID(KIND_RECV, index), &sge, 1));
 }
 
 static void
@@ -97,7 +99,7 @@ complete(struct vm_link *link, const struct pvrdma_cqe *cqe)
     bool is_response = cqe->wr_id >> 32 == KIND_RECV;
     struct slot *s = &slots[is_response ? responses[index].id : index];
 
-    CHECK(link == &io && !cqe->status);
+    CHECK(link == queue && !cqe->status);
     if (is_response) {
         post_receive(index);
     }
@@ -107,29 +109,62 @@ complete(struct vm_link *link, const struct pvrdma_cqe *cqe)
 }
 
 static void
-post_command(struct slot *s)
+register_data(struct slot *s)
 {
     struct nvme_command *c = &s->command;
-    const struct pvrdma_sge sge = get_capsule(c->id * sizeof *c, sizeof *c);
-    uint64_t *words = (void *) s->data->va;
-
-    words[0] = words[IO_WORDS - 1] = c->opcode == NVME_WRITE ? get_offset(s)
-                                                             : 1;
-
     struct pvrdma_sq_wqe_hdr reg = vm_driver_reg_buffer(
         &s->mr, s->data, IBV_ACCESS_LOCAL_WRITE | IBV_ACCESS_REMOTE_READ
         | IBV_ACCESS_REMOTE_WRITE, s->mr.rkey + 1);
     reg.send_flags = 0;
-    CHECK(!vm_driver_queue_send(&io.qp, &reg, NULL));
+    CHECK(!vm_driver_queue_send(&queue->qp, &reg, NULL));
 
     c->addr = (uintptr_t) s->data->va;
     c->sgl = (uint64_t) (NVME_SGL_KEYED | NVME_SGL_INVALIDATE) << 56
              | (uint64_t) s->mr.rkey << 24 | IO_SIZE;
+}
+
+static void
+post_command(struct slot *s)
+{
+    struct nvme_command *c = &s->command;
+    const struct pvrdma_sge sges[] = {
+        get_capsule(c->id * sizeof *c, sizeof *c),
+        { s->data->pages[0], PAGE, kernel.dma.lkey },
+        { s->data->pages[1], PAGE, kernel.dma.lkey },
+    };
+    bool is_inline = c->opcode == NVME_WRITE && IO_SIZE <= max_inline;
+    uint64_t *words = (void *) s->data->va;
+
+    static_assert(IO_SIZE == 2 * PAGE);
+    words[0] = words[IO_WORDS - 1] = c->opcode == NVME_WRITE ? get_offset(s)
+                                                             : 1;
+    if (is_inline) {
+        c->sgl = (uint64_t) NVME_SGL_INLINE << 56 | IO_SIZE;
+    } else {
+        register_data(s);
+    }
     memcpy(capsules->va + c->id * sizeof *c, c, sizeof *c);
     s->n_awaited = 2;
-    CHECK(!vm_driver_post_send(&io.qp, &(struct pvrdma_sq_wqe_hdr) {
-        .wr_id = WR_ID(KIND_SEND, c->id), .num_sge = 1,
-        .opcode = PVRDMA_WR_SEND, .send_flags = IBV_SEND_SIGNALED }, &sge));
+    CHECK(!vm_driver_post_send(&queue->qp, &(struct pvrdma_sq_wqe_hdr) {
+        .wr_id = WR_ID(KIND_SEND, c->id), .num_sge = is_inline ? 3 : 1,
+        .opcode = PVRDMA_WR_SEND, .send_flags = IBV_SEND_SIGNALED }, sges));
+}
+
+static void
+identify(struct slot *s)
+{
+    uint64_t end_ns = clock_now_ns() + PATIENCE_NS;
+
+    s->command = (struct nvme_command) { .opcode = NVME_IDENTIFY,
+                                         .room = { 1 } };
+    n_busy++;
+    post_receive(MAX_DEPTH);
+    post_command(s);
+    while (n_busy) {
+        CHECK(clock_now_ns() < end_ns);
+        vm_kernel_run(&kernel, -1, 20);
+    }
+    max_inline = nvme_max_inline((void *) s->data->va);
 }
 
 static void
@@ -144,7 +179,7 @@ static void
 connect_queue(struct vm_link *link, const char *array)
 {
     const uint16_t request[16] = { 0, link == &io, MAX_DEPTH, MAX_DEPTH - 1 };
-    const struct vm_link_init init = { 3 * MAX_DEPTH, MAX_DEPTH, 2, complete };
+    const struct vm_link_init init = { 3 * MAX_DEPTH, MAX_DEPTH, 3, complete };
     uint64_t end_ns = clock_now_ns() + PATIENCE_NS;
     uint8_t gid[16];
 
@@ -170,12 +205,15 @@ boot(const char *socket_name, const char *address, const char *array)
     CHECK(!vm_driver_open(fd, &config, &driver));
     CHECK(!vm_kernel_start(&kernel, driver, gid));
     capsules = vm_ram_alloc(&driver->ram, 2 * PAGE);
-    connect_queue(&admin, array);
-    connect_queue(&io, array);
     for (uint32_t i = 0; i < MAX_DEPTH; i++) {
         slots[i].data = vm_ram_alloc(&driver->ram, IO_SIZE);
         CHECK(!vm_driver_create_fast_mr(&kernel.pd, IO_SIZE / PAGE,
                                         &slots[i].mr));
+    }
+    connect_queue(&admin, array);
+    identify(slots);
+    connect_queue(queue = &io, array);
+    for (uint32_t i = 0; i < MAX_DEPTH; i++) {
         post_receive(i);
     }
 }

@@ -51,13 +51,18 @@ take_sent(const uint8_t c[64])
     return sent;
 }
 
+/* 'moved' is the guest's command if that had its data in the capsule. */
 static void
-check_buffer(struct bed_held *h, const struct queue_work *work)
+check_buffer(struct bed_held *h, const struct queue_work *work,
+             const uint8_t *moved)
 {
     const uint8_t *c = h->command;
-    uint64_t address = 0;
+    uint64_t address = 0, offset = 0;
     uint32_t key = 0;
 
+    if (moved) {
+        memcpy(&offset, moved + 24, 8);
+    }
     memcpy(&address, c + 24, 8);
     memcpy(&h->size, c + 32, 3);
     memcpy(&key, c + 35, 4);
@@ -69,7 +74,10 @@ check_buffer(struct bed_held *h, const struct queue_work *work)
         h->data = (uint8_t *) (uintptr_t) address;
         FUZZ_CHECK(h->data >= start
                    && h->data + h->size <= start + POOL_SEGMENT_SIZE);
-        check_marks(h->data, h->size, c[2], !(c[c[0] == 0x7f ? 4 : 0] & 1));
+        FUZZ_CHECK(!moved || (!memcmp(&h->size, moved + 32, 4)
+                              && offset + h->size <= NVME_MAX_INLINE));
+        check_marks(h->data - offset, offset + h->size, c[2],
+                    !(c[c[0] == 0x7f ? 4 : 0] & 1));
     }
 }
 
@@ -79,13 +87,14 @@ hold(const struct queue_work *work)
     const uint8_t *c = work->message;
     const struct bed_sent sent = take_sent(c);
     struct bed_held *h = &bed.held[bed.n_held++];
-    bool is_inline = sent.command[39] == 1;
+    bool is_inline = c[39] == 1;
 
     FUZZ_CHECK(bed.n_held <= BED_DEPTH && work->message_size == 64
                && bed.now_ns < bed.proven_ns + QUEUE_LEASE_NS);
     FUZZ_CHECK(!memcmp(c, sent.command, is_inline ? 64 : 24)
                && !memcmp(c + 40, sent.command + 40, 24));
     FUZZ_CHECK(bed.has_admitted || c[0] != 0x7f || c[4] != 1);  /* Connect. */
+    FUZZ_CHECK(work->payload_size <= bed.max_inline);
     *h = (struct bed_held) { .data = memory[0] };
     memcpy(h->command, c, sizeof h->command);
     bed.n_passed++;
@@ -94,7 +103,7 @@ hold(const struct queue_work *work)
         check_marks(work->payload, work->payload_size, c[2], false);
         return;
     }
-    check_buffer(h, work);
+    check_buffer(h, work, sent.command[39] == 1 ? sent.command : NULL);
     for (const struct bed_held *other = bed.held; other < h; other++) {
         FUZZ_CHECK(other->data + other->size <= h->data
                    || h->data + h->size <= other->data);
@@ -176,6 +185,7 @@ start(bool is_admin)
     pool_init(&bed.pool);
     bed_add_segment();
     bed.window = QUEUE_MAX_WINDOW;
+    bed.max_inline = is_admin ? NVME_MAX_INLINE : 0;
     bed.now_ns = 2 * QUEUE_LEASE_NS;
     bed.queue = queue_create(&(struct queue_config) {
         .depth = BED_DEPTH, .is_admin = is_admin, .capsules = capsules,
@@ -195,6 +205,13 @@ void
 bed_start_io(void)
 {
     start(false);
+}
+
+void
+bed_allow_inline(uint32_t size)
+{
+    bed.max_inline = size;
+    queue_allow_inline(bed.queue, size);
 }
 
 /* The guest sends a capsule of 'size' bytes, if a receive is posted. */

@@ -8,7 +8,8 @@
  * test and its fuzzer.  The bed aborts if the queue overruns a work queue,
  * changes a command, parts fused commands, gives two commands one page, passes
  * a command without a lease, gives either side another command's data, posts
- * more than its window, or keeps a page after its end. */
+ * more than its window or than the array's capsule, or keeps a page after its
+ * end. */
 
 #include "gateway/queue.h"
 
@@ -55,6 +56,7 @@ extern struct bed {
     uint32_t n_posted_bytes;    /* In 'to_guest'. */
     uint16_t status;            /* Of the last response to the guest. */
     uint32_t result;            /* Of the array's next replies. */
+    uint32_t max_inline;        /* What the array takes in a capsule. */
     uint32_t passed_size;       /* Of the last capsule. */
     struct bed_held held[BED_DEPTH];
     unsigned int n_held;
@@ -62,6 +64,7 @@ extern struct bed {
 
 void bed_start(void);
 void bed_start_io(void);
+void bed_allow_inline(uint32_t size);
 void bed_add_segment(void);
 void bed_send(const uint8_t command[64], uint32_t size);
 bool bed_run_guest(void);

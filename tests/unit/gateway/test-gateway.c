@@ -421,26 +421,74 @@ test_gateway_passes_no_late_write(void)
 }
 
 static void
-test_gateway_lowers_limits(void)
+test_gateway_tells_its_limits(void)
 {
-    static const struct { uint8_t mdts, ioccsz, new_mdts, new_ioccsz; } all[]
-        = { { 0, 5, 7, 4 }, { 8, 4, 7, 4 }, { 5, 1, 5, 1 } };
-    uint8_t too_short[4096] = { 0 };
+    static const struct {
+        uint8_t mdts, new_mdts;
+        uint32_t ioccsz;
+        bool has_offsets, has_icdoff;
+        uint32_t max_inline;
+    } all[] = {
+        { 0, 7, 260, true, false, 4096 }, { 8, 7, 4, true, false, 0 },
+        { 5, 5, UINT32_MAX, true, false, 16384 },
+        { 7, 7, 260, false, false, 0 }, { 7, 7, 260, true, true, 0 },
+        { 1, 1, 0, true, false, 0 },    /* A discovery controller. */
+    };
+    uint8_t too_short[4096] = {};
 
     bed_start();
     for (size_t i = 0; i < sizeof all / sizeof *all; i++) {
+        uint32_t ioccsz = all[i].ioccsz;
+
         send_keyed(IDENTIFY, 1, 4096);
 
         uint8_t *data = bed.held[0].data;
         data[77] = all[i].mdts;
-        data[1793] = all[i].ioccsz;
+        data[538] = all[i].has_offsets << 4;
+        memcpy(&data[1792], &ioccsz, sizeof ioccsz);
+        data[1800] = all[i].has_icdoff;
         data[1803] = 16;
         reply(0, 0, true);
-        CU_ASSERT(data[77] == all[i].new_mdts && data[1803] == 1
-                  && data[1793] == all[i].new_ioccsz);
+        memcpy(&ioccsz, &data[1792], sizeof ioccsz);
+        CU_ASSERT(data[77] == all[i].new_mdts && data[538] == 1 << 4
+                  && !data[1800] && data[1803] == 1);
+        CU_ASSERT_EQUAL(ioccsz, all[i].ioccsz ? (64 + 16384) / 16 : 0);
+        CU_ASSERT_EQUAL(facts().max_inline, all[i].max_inline);
     }
-    nvme_limit_controller(too_short, 1803);
-    CU_ASSERT(!too_short[1803]);
+    CU_ASSERT(!nvme_adapt_controller(too_short, 1803) && !too_short[1803]);
+}
+
+/* The bed checks the data that the array can fetch. */
+static void
+test_gateway_keeps_to_the_arrays_capsule(void)
+{
+    static const struct {
+        uint8_t opcode, offset;
+        uint16_t length, n_fetched;     /* Of 8192 bytes behind the command. */
+    } rows[] = {
+        { WRITE, 0, 8192, 8192 }, { WRITE, 16, 512, 512 },
+        { WRITE, 16, 8192, 0 }, { WRITE, 0, 8448, 0 }, { READ, 0, 8192, 0 },
+    };
+
+    bed_start_io();
+    send_as(INLINE, WRITE, 1, 512);
+    CU_ASSERT(bed.passed_size == 64 && bed.held[0].size == 512);
+    bed_allow_inline(4096);
+    send_as(INLINE, WRITE, 2, 4096);
+    CU_ASSERT(bed.passed_size == 64 + 4096);
+
+    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+        bed_start_io();
+        bed_allow_inline(4096);
+        bed_send((uint8_t[64]) { rows[i].opcode, [24] = rows[i].offset,
+                                 [33] = rows[i].length >> 8, [39] = INLINE },
+                 64 + 8192);
+        bed_settle();
+        CU_ASSERT(bed.n_held == 1 && bed.passed_size == 64);
+        CU_ASSERT_EQUAL(bed.held[0].size, rows[i].n_fetched);
+        reply(0, 0, false);
+        CU_ASSERT(!bed.violation == (rows[i].n_fetched != 0));
+    }
 }
 
 /* Lets 'ns' pass, with each call that the queue asks for. */
@@ -650,7 +698,8 @@ main(void)
         { "windows", test_gateway_chooses_its_window },
         { "quiescing", test_gateway_quiesces },
         { "ANA", test_gateway_reads_ana },
-        { "limits", test_gateway_lowers_limits },
+        { "limits", test_gateway_tells_its_limits },
+        { "capsules", test_gateway_keeps_to_the_arrays_capsule },
         { "refusals", test_gateway_refuses },
         CU_TEST_INFO_NULL,
     };
