@@ -626,5 +626,6 @@ vswitchd_plugin_ovs_vswitchd_LDADD = \
 
 include tests/unit/agent.mk
 
+EXTRA_DIST += tests/bench/beside-release
 EXTRA_DIST += tests/bench/rate tests/bench/scale tests/bench/slices \
 	tests/bench/rules tests/bench/scale_agents.py

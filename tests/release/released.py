@@ -7,6 +7,7 @@ import re
 import shutil
 import subprocess
 import zlib
+from typing import NamedTuple, Sequence
 
 from runner import Failure, Skip
 
@@ -24,12 +25,18 @@ git -C "$1" archive "$2" | tar -x -C src
 autoreconf --install src
 cd build
 CONFIG_SHELL=/bin/sh ../src/configure -q --disable-dependency-tracking \
-    CC=gcc CFLAGS=-O0 --with-ovs-source="$3" --with-ovs-build="$4"
+    CC=gcc CFLAGS=%s --with-ovs-source="$3" --with-ovs-build="$4"
 jobs=$5
 shift 5
 echo 'generated: $(BUILT_SOURCES)' | make -f Makefile -f - generated
 make -j"$jobs" "$@"
 '''
+
+
+class Recipe(NamedTuple):
+    commit: str = LAST
+    optimization: str = '-O0'
+    targets: Sequence[str] = tuple(TARGETS)
 
 
 def make_variable(build, name):
@@ -38,20 +45,20 @@ def make_variable(build, name):
         return re.search(r'^%s = (.*)$' % name, makefile.read(), re.M)[1]
 
 
-def check_history(source):
+def check_history(source, commit=LAST):
     """Raises Skip unless the repository at 'source' has the release."""
     if not shutil.which('git'):
         raise Skip('no history: git is not installed')
     found = subprocess.run(
-        ['git', '-C', source, 'cat-file', '-e', LAST + '^{tree}'],
+        ['git', '-C', source, 'cat-file', '-e', commit + '^{tree}'],
         capture_output=True, text=True, check=False)
     if found.returncode:
         raise Skip('no history: git does not find %s in this tree (%s); use '
                    'a full clone'
-                   % (LAST[:7], found.stderr.partition('\n')[0]))
+                   % (commit[:7], found.stderr.partition('\n')[0]))
 
 
-def build_into(folder, source, ovs_source, ovs_build):
+def build_into(folder, source, recipe, ovs_source, ovs_build):
     shutil.rmtree(folder, ignore_errors=True)
     for name in 'src', 'build':
         os.makedirs(os.path.join(folder, name))
@@ -59,14 +66,16 @@ def build_into(folder, source, ovs_source, ovs_build):
     log_name = os.path.join(folder, 'build.log')
     with open(log_name, 'wb') as log:
         done = subprocess.run(
-            ['sh', '-ec', STEPS, 'sh', source, LAST, ovs_source, ovs_build,
-             jobs, *TARGETS], cwd=folder,
+            ['sh', '-ec', STEPS % recipe.optimization, 'sh', source,
+             recipe.commit, ovs_source, ovs_build, jobs, *recipe.targets],
+            cwd=folder,
             stdin=subprocess.DEVNULL, stdout=log, stderr=log, check=False)
     if done.returncode:
-        raise Failure('%s does not build; see %s' % (LAST[:7], log_name))
+        raise Failure('%s does not build; see %s'
+                      % (recipe.commit[:7], log_name))
 
 
-def find(source, build):
+def find(source, build, recipe=Recipe()):
     """Returns the build tree of the release, made if the cache has none.
 
     It uses the Open vSwitch of today's build tree 'build'.  An entry without
@@ -75,17 +84,18 @@ def find(source, build):
     ovs_build = make_variable(build, 'OVSBUILDDIR')
     cache = os.path.join(os.environ.get('XDG_CACHE_HOME')
                          or os.path.expanduser('~/.cache'), 'ovs-pvrdma')
-    key = zlib.crc32(' '.join([ovs_build, STEPS, *TARGETS]).encode())
-    folder = os.path.join(cache, 'release-%s-%d' % (LAST[:7], key))
+    key = zlib.crc32(' '.join([ovs_build, STEPS % recipe.optimization,
+                               *recipe.targets]).encode())
+    folder = os.path.join(cache, 'release-%s-%d' % (recipe.commit[:7], key))
     complete = os.path.join(folder, 'complete')
     os.makedirs(cache, exist_ok=True)
     with open(os.path.join(cache, 'release.lock'), 'wb') as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
         if not os.path.exists(complete):
-            check_history(source)
-            print('Building %s, once, in %s ...' % (LAST[:7], folder),
+            check_history(source, recipe.commit)
+            print('Building %s, once, in %s ...' % (recipe.commit[:7], folder),
                   flush=True)
-            build_into(folder, source, ovs_source, ovs_build)
+            build_into(folder, source, recipe, ovs_source, ovs_build)
             with open(complete, 'wb'):
                 pass
     return os.path.join(folder, 'build')
