@@ -517,6 +517,7 @@ dist_qemupatches_DATA = \
 	utilities/ctl/qemu/patches/0002-closed-socket.patch \
 	utilities/ctl/qemu/patches/0003-dma-map.patch \
 	utilities/ctl/qemu/patches/0004-own-migration.patch \
+	utilities/ctl/qemu/patches/0005-ioeventfds.patch \
 	utilities/ctl/qemu/patches/series
 
 # bash looks for a command's completion under the command's name.

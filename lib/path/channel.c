@@ -66,6 +66,7 @@ channel_open_lane(struct device *device, struct channel *channel, int shm_fd,
 {
     struct transport_lane *transport;
     struct lane *lane = NULL;
+    const struct device_handler *handler = device_get_handler(device);
     int doorbell = flags & MEMCPY_LOCAL ? device->kick_fd : channel->doorbell;
     int error = device_new_lane(device, &lane);
     if (!error) {
@@ -80,7 +81,7 @@ channel_open_lane(struct device *device, struct channel *channel, int shm_fd,
     }
     transport->kick_fd = device->kick_fd;
     transport->ignores_acks = !device->attach.is_vm;
-    transport->signals_in_time = device_get_handler(device) != NULL;
+    transport->signals_in_time = handler && handler->signals_in_time;
     spin_lock(&lane->lock);
     lane_set_transport(lane, transport);
     pacer_attach(lane);

@@ -7,45 +7,32 @@
 #include "verbs/pull.h"
 #include "verbs/qp.h"
 
-/* Corks 'lane', which is held, and adds it to 'corked', if sending on it takes
- * a system call. */
-void
+/* Corks 'lane', which is held, and adds it to 'corked'. */
+PV_NOINLINE void
 cork_lane(struct lane *lane, struct lane_set *corked)
 {
-    if ((lane->stream.fd >= 0 || ring_peer_sleeps(lane->ring))
-        && !lane->corked && corked->n < LANE_SET_MAX) {
+    if (!lane->corked && corked->n < LANE_SET_MAX) {
+        lane->corked = true;
+        corked->lanes[corked->n++] = lane;
         if (lane->ring) {
             ring_hold_bell(lane->ring);
         }
-        lane->corked = true;
-        corked->lanes[corked->n++] = lane;
     }
 }
 
-/* As qp_doorbell(), after cork_lane() of the QP's lane. */
+/* As qp_doorbell(), but corks the QP's lane if sending on it takes a system
+ * call. */
 void
 cork_doorbell(struct qp *qp, struct lane_set *corked)
 {
     qp_lock(qp);
-    cork_lane(qp_lane(qp), corked);
+
+    struct lane *lane = qp_lane(qp);
+    if (lane->ring ? ring_peer_sleeps(lane->ring) : lane->stream.fd >= 0) {
+        cork_lane(lane, corked);
+    }
     pull_rung(qp);
     qp_unlock(qp);
-}
-
-/* As qp_unlock(), with one doorbell for all that was posted. */
-int
-cork_unlock(struct qp *qp)
-{
-    struct lane_set corked;
-
-    if (!ring_peer_sleeps(qp_lane(qp)->ring)) {
-        return qp_unlock(qp);
-    }
-    corked.n = 0;
-    cork_lane(qp_lane(qp), &corked);
-    qp_unlock(qp);
-    cork_release(&corked);
-    return 0;
 }
 
 /* Sends what the 'corked' lanes have gathered, and empties the set. */

@@ -45,7 +45,6 @@ lane_set_add(struct lane_set *set, struct lane *lane)
 
 void cork_lane(struct lane *, struct lane_set *corked);
 void cork_doorbell(struct qp *, struct lane_set *corked);
-int cork_unlock(struct qp *);
 void cork_release(struct lane_set *corked);
 
 #endif /* lib/verbs/cork.h */

@@ -67,7 +67,7 @@ enum device_event {             /* As enum ibv_event_type. */
 struct device_handler {
     bool (*begin_round)(struct device_handler *);
     void (*end_round)(struct device_handler *);     /* If that said true. */
-    bool answers_sends;
+    bool signals_in_time, answers_sends;
 };
 
 /* The handler must last as long as the device. */

@@ -24,15 +24,16 @@ doorbells_parse_mode(const char *s, enum doorbells *modep)
 {
     static const char *const words[] = { [DOORBELLS_AUTO] = "auto",
                                          [DOORBELLS_TRAPPED] = "trapped",
-                                         [DOORBELLS_POLLED] = "polled" };
+                                         [DOORBELLS_POLLED] = "polled",
+                                         [DOORBELLS_MAPPED] = "mapped" };
 
-    for (enum doorbells i = DOORBELLS_AUTO; i <= DOORBELLS_POLLED; i++) {
+    for (enum doorbells i = DOORBELLS_AUTO; i <= DOORBELLS_MAPPED; i++) {
         if (is_word(s, words[i])) {
             *modep = i;
             return NULL;
         }
     }
-    return "must be auto, trapped or polled";
+    return "must be auto, mapped, trapped or polled";
 }
 
 /* Returns the microseconds in the unit 's', or 0 if it is none. */

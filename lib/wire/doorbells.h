@@ -12,16 +12,26 @@
  * letter case, with blanks around.
  *
  * A parser returns NULL and stores the value, or returns a predicate such as
- * "must be auto, trapped or polled". */
+ * "must be auto, mapped, trapped or polled". */
 
 #include <stdint.h>
 
 enum doorbells {
     DOORBELLS_UNSET = 0,
-    DOORBELLS_AUTO = 1,         /* The page of the guest's kernel is mapped. */
-    DOORBELLS_TRAPPED = 2,      /* No page is. */
+    DOORBELLS_AUTO = 1,         /* The page of the guest's kernel signals if
+                                 * QEMU can do that, and else is mapped. */
+    DOORBELLS_TRAPPED = 2,      /* No page is mapped. */
     DOORBELLS_POLLED = 3,       /* All are. */
+    DOORBELLS_MAPPED = 4,       /* As AUTO, but never a signal. */
 };
+
+/* Returns what a guest can tell of 'setting'.  Its stored states have only
+ * that, and it migrates between settings for which that is equal. */
+static inline enum doorbells
+doorbells_get_mode(enum doorbells setting)
+{
+    return !setting || setting == DOORBELLS_MAPPED ? DOORBELLS_AUTO : setting;
+}
 
 /* The longest pause between two looks at mapped pages. */
 #define DOORBELLS_MIN_PAUSE_US 50

@@ -45,8 +45,9 @@ enum port_vm_waking {
     PORT_VM_BY_TRAP,
     PORT_VM_BY_POLLING,
     PORT_VM_BY_FAULT,
+    PORT_VM_BY_SIGNAL = 64 | PORT_VM_BY_TRAP,   /* 0.9.0 lacks that bit. */
 };
-#define PORT_VM_WAKING_MASK 3
+#define PORT_VM_WAKING_MASK (64 | 3)
 
 /* The processes of pvrdma-vm that are not replaced when they die. */
 enum port_vm_process {

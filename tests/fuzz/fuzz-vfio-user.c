@@ -101,10 +101,11 @@ int
 LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct fuzz_input in = { data, size };
+    static const enum doorbells modes[] = {
+        DOORBELLS_TRAPPED, DOORBELLS_POLLED, DOORBELLS_AUTO, DOORBELLS_MAPPED,
+    };
     const struct vm_config config = { .port_dir = fake_agent_dir(agent, 0),
-                                      .doorbells = fuzz_u8(&in) & 1
-                                                   ? DOORBELLS_POLLED
-                                                   : DOORBELLS_TRAPPED };
+                                      .doorbells = modes[fuzz_u8(&in) % 4] };
     uint64_t before = fuzz_open_fds();
     struct vm_client client;
     struct vm_device *dev;

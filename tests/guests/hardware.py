@@ -66,7 +66,7 @@ def test_hardware_all(bed):
 @case('hardware-speed', 'it has figures of both kinds', 2, after='uplinks',
       memory_mb=1536)
 def test_hardware_speed(bed):
-    text = run_with_peer(bed, 'speed')
+    text = run_with_peer(bed, 'speed/programs,speed/vms')
     print(text)
     for word in 'offload ', 'transport ', 'no copy', '2 passed, 0 failed':
         want_in(word, text)

@@ -258,6 +258,8 @@ def make_list(with_peer):
     cases.append(('vm/gateway', 'NVMe to an array', through_gateway))
     cases.append(('speed/programs', 'a round trip', speed.programs))
     cases.append(('speed/vms', 'an NVMe read', speed.vms))
+    cases.append(('speed/doorbells', 'a signal beside a mapped page',
+                  speed.doorbells))
     for group in ['native'] + ['peer'] * with_peer:
         cases += [('%s/%s' % (group, program), TITLES[program],
                    functools.partial(with_native, program, group == 'peer'))

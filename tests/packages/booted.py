@@ -245,7 +245,7 @@ def vm_traffic():
     target = Guest('vm3', 'target', '10.8.0.3')
     assert 'polled' in sh('cat /proc/%d/cmdline' % target.pid)
     guest.run_all('connect to=10.8.0.3', *IO)
-    assert show().count('wakes by page fault') == 2, show()
+    assert len(re.findall('wakes by (page fault|signal)', show())) == 2, show()
     sh('systemctl restart ovs-pvrdmad')
     guest.run_all(*IO)
     assert guest.disk() == target.disk()

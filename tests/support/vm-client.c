@@ -306,9 +306,59 @@ vm_client_region_open(struct vm_client *client, uint32_t index,
     return EBADMSG;
 }
 
+static int
+take_signals(struct vm_client *client, uint32_t index, struct vm_region *region)
+{
+    struct {
+        struct vfc_region_io_fds head;
+        struct vfc_io_fd words[2];
+    } all = { .head = { .argsz = sizeof all, .index = index } };
+    struct vm_reply reply;
+
+    int error = vm_client_call(client, VFC_DEVICE_GET_REGION_IO_FDS, &all.head,
+                               sizeof all.head, NULL, 0, &reply);
+    if (error) {
+        return error;
+    }
+    memcpy(&all, reply.payload, sizeof all);
+    if (reply.fd < 0 || reply.size != sizeof all || all.head.count != 2
+        || all.words[0].fd_index || all.words[0].size != sizeof(uint32_t)) {
+        return EBADMSG;
+    }
+    region->signal_offsets[0] = all.words[0].offset;
+    region->signal_offsets[1] = all.words[1].offset;
+    region->n_signals = all.head.count;
+    region->signal_fd = reply.fd;
+    return 0;
+}
+
+/* Begins as QEMU does, and opens the region 'index'.  With 'offers_signals'
+ * that is the patched QEMU. */
+int
+vm_client_greet(struct vm_client *client, bool offers_signals, uint32_t index,
+                struct vm_region *region)
+{
+    static const struct {
+        struct vfc_version version;
+        char json[64];
+    } request = { .json = "{\"capabilities\":{\"x-ioeventfds\":true}}" };
+    struct vm_reply reply = { .size = 0 };
+
+    int error = !offers_signals ? vm_client_version(client)
+                : vm_client_call(client, VFC_VERSION, &request, sizeof request,
+                                 NULL, 0, &reply);
+    error = error ? error : vm_client_region_open(client, index, region);
+    return !error && memmem(reply.payload, reply.size, "x-ioeventfds", 12)
+           ? take_signals(client, index, region) : error;
+}
+
 void
 vm_client_region_close(struct vm_region *region)
 {
+    if (region->n_signals) {
+        close(region->signal_fd);
+        region->n_signals = 0;
+    }
     if (region->map) {
         munmap(region->map, region->map_size);
         region->map = NULL;

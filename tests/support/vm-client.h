@@ -74,6 +74,16 @@ struct vfc_device_info {
     uint32_t argsz, flags, n_regions, n_irqs;
 };
 
+struct vfc_region_io_fds {
+    uint32_t argsz, flags, index, count;
+};
+
+struct vfc_io_fd {
+    uint64_t offset, size;
+    uint32_t fd_index, type, flags, padding;
+    uint64_t datamatch;
+};
+
 struct vfc_access {
     uint64_t offset;
     uint32_t region, count;
@@ -103,6 +113,12 @@ struct vm_region {
     uint8_t *map;               /* NULL if the device offers no mapping. */
     uint64_t map_offset;        /* Of 'map' in the region. */
     uint64_t map_size;          /* Bytes. */
+
+    /* A write to one of these words is no message.  Only the first word's
+     * eventfd is received, and signalled. */
+    uint64_t signal_offsets[2];
+    uint32_t n_signals;
+    int signal_fd;
 };
 
 int vm_client_connect(const char *path, int *fdp);
@@ -121,6 +137,8 @@ int vm_client_dma_map(struct vm_client *, int fd, uint64_t offset,
 int vm_client_dma_unmap(struct vm_client *, uint64_t addr, uint64_t size);
 int vm_client_region_open(struct vm_client *, uint32_t index,
                           struct vm_region *);
+int vm_client_greet(struct vm_client *, bool offers_signals, uint32_t index,
+                    struct vm_region *);
 void vm_client_region_close(struct vm_region *);
 int vm_client_set_irqs(struct vm_client *, const int *fds, uint32_t n_fds);
 int vm_client_read32(struct vm_client *, uint32_t region, uint64_t offset,

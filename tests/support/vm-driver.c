@@ -163,6 +163,7 @@ vm_driver_attach(int fd, const struct drv_config *config,
     }
     vm_client_init(&d->client, fd);
     d->kernel.driver = d;
+    d->offers_signals = config->offers_signals || getenv("PVRDMA_TEST_SIGNALS");
 
     int error = 0;
     for (int i = 0; i < DRV_N_VECTORS; i++) {
@@ -170,10 +171,8 @@ vm_driver_attach(int fd, const struct drv_config *config,
         error = d->irq_fds[i] < 0 ? errno : error;
     }
     if (!error) {
-        error = vm_client_version(&d->client);
-    }
-    if (!error) {
-        error = vm_client_region_open(&d->client, DRV_BAR_UAR, &d->uar);
+        error = vm_client_greet(&d->client, d->offers_signals, DRV_BAR_UAR,
+                                &d->uar);
     }
     for (unsigned int i = 0; !error && i < VM_RAM_N_BANKS; i++) {
         error = vm_driver_map_bank(d, i);
@@ -824,7 +823,8 @@ vm_driver_consume(struct drv_ring *ring, void *entry)
 }
 
 /* Writes 'value' at 'offset' in the UAR page of 'context': to memory if the
- * device lets that page be mapped, otherwise by a message. */
+ * device lets that page be mapped, as a signal if it has one for that word,
+ * otherwise by a message. */
 int
 vm_driver_doorbell(struct drv_context *context, uint32_t offset,
                    uint32_t value)
@@ -847,6 +847,11 @@ vm_driver_doorbell(struct drv_context *context, uint32_t offset,
             eventfd_write(d->alarm_fd, 1);
         }
         return 0;
+    }
+    for (uint32_t i = 0; i < d->uar.n_signals; i++) {
+        if (at == d->uar.signal_offsets[i]) {
+            return !i && eventfd_write(d->uar.signal_fd, 1) ? errno : 0;
+        }
     }
     atomic_fetch_add_explicit(&d->n_traps, 1, memory_order_relaxed);
     return vm_client_write32(&d->client, DRV_BAR_UAR, at, value);

@@ -118,6 +118,7 @@ struct drv_qp {
 struct drv_config {
     size_t ram_size;            /* Bytes. */
     bool contiguous;            /* Do not scatter the pages of buffers. */
+    bool offers_signals;        /* As does PVRDMA_TEST_SIGNALS=yes. */
 };
 
 struct vm_driver {
@@ -126,6 +127,7 @@ struct vm_driver {
     struct vm_ram ram;
     struct vm_region uar;       /* The BAR of the doorbells. */
     int irq_fds[DRV_N_VECTORS]; /* Eventfds. */
+    bool offers_signals;
 
     /* Set by vm_driver_probe(). */
     uint32_t version;           /* enum drv_version. */

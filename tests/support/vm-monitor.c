@@ -31,8 +31,9 @@ plug(struct vm_driver *d, const char *path)
     bool failed = spare_fd >= 0 || vm_client_connect(path, &spare_fd);
 
     swap(d);
-    failed = failed || vm_client_version(&d->client)
-             || vm_client_region_open(&d->client, DRV_BAR_UAR, &d->uar)
+    failed = failed
+             || vm_client_greet(&d->client, d->offers_signals, DRV_BAR_UAR,
+                                &d->uar)
              || vm_client_set_irqs(&d->client, d->irq_fds, DRV_N_VECTORS);
     for (unsigned int i = 0; i < VM_RAM_N_BANKS; i++) {
         failed = failed || vm_driver_map_bank(d, i);

@@ -2,6 +2,7 @@
 # Copyright (c) 2026 The ovs-pvrdma authors.
 """What doorbells cost in each mode, and who chooses the mode."""
 import os
+import re
 
 import programs
 import storage
@@ -80,12 +81,13 @@ def doorbells(bed):
 def vary_rate(bed, target, guest, n):
     """No keep-alive comes to find what was lost, so it would time out."""
     with storage.disk(target, guest, 'keep_alive_tmo=600'):
-        want(('wakes by polling' in guest.port.show())
-             != bool(os.environ[MAY_MOUNT]), guest.port.show())
+        how = re.search('wakes by (.*)', guest.port.show())[1]
+        want(how in ('signal', 'page fault' if os.environ[MAY_MOUNT]
+                     else 'polling'), guest.port.show())
         n_done, slowest_ms = map(int, guest.run(
             f'paced-disk {DISK} {n}').split())
         want(slowest_ms < NVME_TIMEOUT_MS, f'an I/O took {slowest_ms} ms')
-    bed.notes.append(f'{n_done} I/Os, the slowest {slowest_ms} ms')
+    bed.notes.append(f'{n_done} I/Os, the slowest {slowest_ms} ms; by {how}')
 
 
 @case('rates', 'no doorbell or interrupt is lost at changing rates')

@@ -16,7 +16,8 @@ from . import (Failure, Unavailable, array, find_tool, image, output, switch,
 from .guest import Guest, Site
 from .switch import Port
 
-MODES = ('auto', 'trapped', 'polled')
+USUAL_MODES = ('auto', 'trapped', 'polled')
+MODES = (*USUAL_MODES, 'mapped')
 PLACES = {'one-host': Port('h1p2', 2, 'h1'),
           'two-hosts': Port('h2p1', 3, 'h2')}
 TARGET_PORT = Port('h1p1', 1, 'h1')
@@ -165,8 +166,9 @@ def run_setting(site: Site, mode: str, place: str, tests: Sequence[str],
         for name in tests:
             measure(pair, TESTS[name], n_rounds)
         idle = pair.client.idle_device_use()
+        how = pair.client.port.show().partition('wakes by ')[2].split('\n')[0]
         print(f'  an idle device: {idle.load:.2%} of a processor, '
-              f'{idle.wake_ups:.0f} wake-ups a second')
+              f'{idle.wake_ups:.0f} wake-ups a second; it wakes by {how}')
     finally:
         pair.client.stop()
         pair.target.stop()
@@ -248,7 +250,7 @@ def main(bindir: Path, choice: Sequence[str], n_rounds: int) -> int:
               + '\n"devices" is the share of a processor that both took.')
         site = Site(what, bindir, Path(os.environ['PVRDMA_SANDBOX']))
         for place in chosen([*PLACES, ARRAY] if ARRAY in choice else PLACES):
-            for mode in chosen(MODES):
+            for mode in chosen(MODES if 'mapped' in choice else USUAL_MODES):
                 if place == ARRAY:
                     run_array(site, mode, chosen(TESTS), n_rounds)
                 else:

@@ -25,7 +25,7 @@ void
 port_terms_put_device(const struct port_options *o, struct smap *options)
 {
     smap_add_format(options, PORT_TERMS_DEVICE, "%d,%d,%u,%u,%u,%"PRIu64,
-                    o->rocev1, o->doorbells ? o->doorbells : DOORBELLS_AUTO,
+                    o->rocev1, doorbells_get_mode(o->doorbells),
                     o->shown_max_qp, o->shown_max_cq, o->max_mr, o->max_rate);
 }
 

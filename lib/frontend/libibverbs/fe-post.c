@@ -197,7 +197,6 @@ static PV_NOINLINE int
 post_list(struct fe_qp *qp, struct ibv_send_wr *wr, struct ibv_send_wr **badp)
 {
     FE_KEEP_ERRNO_FAST;
-    bool has_several = wr && wr->next;
 
     for (; wr; wr = wr->next) {
         int error = post_plain(qp, qp->core, wr, wr->num_sge, wr->send_flags)
@@ -209,7 +208,27 @@ post_list(struct fe_qp *qp, struct ibv_send_wr *wr, struct ibv_send_wr **badp)
             return error;
         }
     }
-    return has_several ? cork_unlock(qp->core) : qp_unlock(qp->core);
+    return qp_unlock(qp->core);
+}
+
+/* The same, with one doorbell for all requests. */
+static PV_NOINLINE int
+post_several(struct fe_qp *qp, struct ibv_send_wr *wr,
+             struct ibv_send_wr **badp)
+{
+    FE_KEEP_ERRNO_FAST;
+    struct lane *lane = qp_lane(qp->core);
+    struct lane_set corked;
+
+    if (!ring_peer_sleeps(lane->ring)) {
+        return post_list(qp, wr, badp);
+    }
+    corked.n = 0;
+    cork_lane(lane, &corked);
+
+    int error = post_list(qp, wr, badp);
+    cork_release(&corked);
+    return error;
 }
 
 /* ibv_post_send() without 'qp''s lane, or as a thread's first call. */
@@ -255,7 +274,10 @@ post_locked(struct fe_qp *qp, struct ibv_send_wr *wr,
         spin_unlock(&lane->lock);
         return lock_and_post_sends(qp, wr, badp);
     }
-    return PV_LIKELY(wr && !wr->next && wr->num_sge == 1)
+    if (PV_UNLIKELY(!wr || wr->next)) {
+        return post_several(qp, wr, badp);
+    }
+    return PV_LIKELY(wr->num_sge == 1)
            && PV_LIKELY(wr->send_flags < IBV_SEND_INLINE)
            && post_plain(qp, core, wr, 1, wr->send_flags % IBV_SEND_INLINE)
            ? send_posted(core) : post_list(qp, wr, badp);

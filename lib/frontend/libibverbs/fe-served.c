@@ -75,7 +75,7 @@ pvrdma_serve_channel(struct ibv_comp_channel *ibv, struct served_channel how)
         channel->served.call = how.handler;
         channel->served.up = (struct device_handler) {
             .begin_round = begin_round, .end_round = end_round,
-            .answers_sends = how.answers_sends,
+            .signals_in_time = true, .answers_sends = how.answers_sends,
         };
         ibv->context->ops.poll_cq = poll_served;
         device_set_handler(core, &channel->served.up);

@@ -99,6 +99,7 @@ libpvrdma_vm_la_SOURCES = \
 	lib/frontend/vm/poller/batch.h \
 	lib/frontend/vm/poller/pace.c \
 	lib/frontend/vm/poller/pace.h \
+	lib/frontend/vm/poller/poller-bells.c \
 	lib/frontend/vm/poller/poller-cqs.c \
 	lib/frontend/vm/poller/poller-queues.c \
 	lib/frontend/vm/poller/poller.c \

@@ -329,6 +329,26 @@ pci_reset(void *dev_)
     journal_note_device(dev);
 }
 
+/* The guest has no objects yet, so the poller can begin anew.  A successor
+ * knows the signal by the kind of its descriptor. */
+static bool
+pci_offer_signals(void *dev_)
+{
+    struct vm_device *dev = dev_;
+
+    if (!dev->poller.is_signalled && vm_port_allows_signal(dev)) {
+        int error = poller_take_signal(dev);
+
+        if (error) {
+            vm_device_log(dev, "cannot take the doorbells' signal: %s; give "
+                          "--doorbells=mapped", strerror(error));
+        }
+        journal_note_doorbells(dev);
+        vm_port_report(dev);
+    }
+    return dev->poller.is_signalled;
+}
+
 static void
 pci_complain(void *dev, const char *line)
 {
@@ -346,6 +366,7 @@ pci_init(struct vm_device *dev)
         .write = pci_write,
         .set_vector = pci_set_vector,
         .reset = pci_reset,
+        .offer_signals = pci_offer_signals,
         .complain = pci_complain,
     };
     struct vfu_server *server = &dev->server;

@@ -105,7 +105,7 @@ handle_settings(void *dev_, uint32_t doorbells, uint32_t max_pause_us)
                   : max_pause_us ? max_pause_us : DOORBELLS_DEFAULT_PAUSE_US;
 
     atomic_store(&dev->port_doorbells,
-                 doorbells <= DOORBELLS_POLLED ? doorbells : DOORBELLS_UNSET);
+                 doorbells <= DOORBELLS_MAPPED ? doorbells : DOORBELLS_UNSET);
     atomic_store(&dev->poller.max_pause_ns, us * CLOCK_NS_PER_US);
     poller_wake(&dev->poller);
 }

@@ -40,7 +40,7 @@ enum vm_slot {
     VM_SLOT_JOURNAL,            /* Without it there is no client. */
     VM_SLOT_CLIENT,
     VM_SLOT_NIC,
-    VM_SLOT_UAR,
+    VM_SLOT_UAR,                /* The doorbells' pages, or their eventfd. */
     VM_SLOT_CARRIER,
     VM_SLOT_QTEST,
     VM_SLOT_VECTORS,

@@ -361,6 +361,7 @@ int command_replay(struct vm_device *, const struct abi_command *,
 void vm_port_describe(const struct device_attr *, struct abi_caps *);
 void vm_port_init(struct vm_device *);
 enum doorbells vm_port_get_doorbells(struct vm_device *);
+bool vm_port_allows_signal(struct vm_device *);
 bool vm_port_can_offer(const struct vm_device *, const struct abi_caps *);
 void vm_port_claim(struct vm_device *);
 void vm_port_report(struct vm_device *);

@@ -668,7 +668,8 @@ static int
 boot(struct conf_vm *vm)
 {
     const struct conf_ep *ep = vm->ep;
-    const struct drv_config config = { .ram_size = ep->size + RAM_FOR_QUEUES };
+    const struct drv_config config = { .ram_size = ep->size + RAM_FOR_QUEUES,
+                                       .offers_signals = conf_mode->signals };
     uint8_t gid[16];
     int fd, alarm_fd = 0;
 

@@ -72,6 +72,7 @@ struct conf_mode {
     bool vm;                    /* Each endpoint is a VM, see conf-vm.h. */
     bool reloads;               /* Their devices are replaced at random. */
     enum doorbells doorbells;   /* Of the VMs; 0 means trapped. */
+    bool signals;               /* Their QEMU offers ioeventfds. */
     unsigned int direct_ports;  /* As fake_agent_set_direct() takes them... */
     unsigned int ring_owners;   /* ...and these. */
     bool wraps;                 /* Counts start just below 2^32. */
@@ -94,7 +95,8 @@ enum conf_where {
     IN_PROCESSES_ONCE,          /* As ON_MEMCPY; forks. */
     ON_VM,                      /* Between VMs over shared memory only. */
     ON_ANY_VM,                  /* Between VMs only, on any path. */
-    ON_MAPPED_VM,               /* The same, if doorbells are mapped. */
+    ON_WATCHED_VM,              /* The same, if doorbells are not trapped... */
+    ON_MAPPED_VM,               /* ...and do not signal. */
     ON_RELOADED_VM,             /* The same, if devices are replaced. */
     ON_HCA,                     /* By an HCA only. */
     ON_VM_HCA,                  /* Between VMs by an HCA only. */

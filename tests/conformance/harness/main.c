@@ -49,6 +49,8 @@ static const struct conf_mode modes[] = {
     { .name = "vm", .vm = true },
     { .name = "vm-polled", .vm = true, .doorbells = DOORBELLS_POLLED },
     { .name = "vm-auto", .vm = true, .doorbells = DOORBELLS_AUTO },
+    { .name = "vm-signal", .vm = true, .doorbells = DOORBELLS_AUTO,
+      .signals = true },
     { .name = "vm-tcp", .vm = true, .streams = FAKE_TCP },
     { .name = "vm-tcp-auto", .vm = true, .streams = FAKE_TCP,
       .doorbells = DOORBELLS_AUTO },
@@ -76,6 +78,8 @@ static const struct conf_mode modes[] = {
     { .name = "vm-reload", .vm = true, .reloads = true },
     { .name = "vm-reload-tcp", .vm = true, .reloads = true,
       .streams = FAKE_TCP, .doorbells = DOORBELLS_POLLED },
+    { .name = "vm-reload-signal", .vm = true, .reloads = true,
+      .streams = FAKE_TCP, .doorbells = DOORBELLS_AUTO, .signals = true },
     { .name = "vm-reload-hca", .vm = true, .reloads = true,
       .streams = FAKE_HCA },
     { .name = "vm-reload-transport", .vm = true, .reloads = true,
@@ -311,8 +315,8 @@ is_for(const struct conf_mode *mode, enum conf_where where)
     if (where == ON_VM || where == ON_ANY_VM) {
         return mode->vm && (where == ON_ANY_VM || !mode->streams);
     }
-    if (where == ON_MAPPED_VM) {
-        return mode->doorbells != DOORBELLS_UNSET;
+    if (where == ON_WATCHED_VM || where == ON_MAPPED_VM) {
+        return mode->doorbells && (where == ON_WATCHED_VM || !mode->signals);
     }
     if (where == ON_VM_HCA) {
         return mode->vm && mode->streams == FAKE_HCA;

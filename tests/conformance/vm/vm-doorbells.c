@@ -2,7 +2,8 @@
  * Copyright (c) 2026 The ovs-pvrdma authors.
  */
 
-/* Doorbells in mapped pages: none is lost, and no sleeper is forgotten. */
+/* Doorbells that are mapped or signal: none is lost, and no sleeper is
+ * forgotten. */
 
 #include <sched.h>
 #include <unistd.h>
@@ -119,6 +120,7 @@ test_doorbells_overwrite_each_other(void)
         REQUIRE(take_all(&g));
     }
     REQUIRE(atomic_load(&g.r.driver->n_traps) == n_traps);
+    REQUIRE(!g.r.driver->uar.map == conf_mode->signals);
 }
 
 /* A send that precedes a command is executed before it. */
@@ -270,9 +272,9 @@ test_doorbells_scribbled(void)
 }
 
 const struct conf_case vm_doorbell_cases[] = {
-    CASE(test_doorbells_overwrite_each_other, ON_MAPPED_VM),
-    CASE(test_doorbells_precede_commands, ON_MAPPED_VM),
-    CASE(test_doorbells_of_destroyed_queues, ON_MAPPED_VM),
+    CASE(test_doorbells_overwrite_each_other, ON_WATCHED_VM),
+    CASE(test_doorbells_precede_commands, ON_WATCHED_VM),
+    CASE(test_doorbells_of_destroyed_queues, ON_WATCHED_VM),
     CASE(test_doorbells_wake_the_kernel, ON_VM),
     CASE(test_doorbells_wake_a_program, ON_VM),
     CASE(test_doorbells_around_a_sleep, ON_MAPPED_VM),

@@ -83,7 +83,7 @@ test_client_wrong_sizes(void)
 static void
 test_client_unknown_commands(void)
 {
-    static const uint16_t unknown[] = { 0, 6, 11, 12, 14, 16, UINT16_MAX };
+    static const uint16_t unknown[] = { 0, 11, 12, 14, 16, UINT16_MAX };
     const struct vfc_header reply = { .command = VFC_DEVICE_RESET,
                                       .size = sizeof reply,
                                       .flags = VFC_REPLY };
@@ -153,6 +153,10 @@ test_client_wrong_members(void)
         { VFC_DEVICE_GET_INFO, 4, { 16 }, 0 },
         { VFC_DEVICE_GET_REGION_INFO, 8, { 32, 0, N_REGIONS - 1 }, 0 },
         { VFC_DEVICE_GET_REGION_INFO, 8, { 32, 0, N_REGIONS }, EINVAL },
+        { VFC_DEVICE_GET_REGION_IO_FDS, 4, { 16, 0, N_REGIONS - 1 }, 0 },
+        { VFC_DEVICE_GET_REGION_IO_FDS, 4, { 16, 0, N_REGIONS }, EINVAL },
+        { VFC_DEVICE_GET_REGION_IO_FDS, 4, { 16, 1 }, EINVAL },
+        { VFC_DEVICE_GET_REGION_IO_FDS, 4, { 16, 0, 0, 1 }, EINVAL },
         { VFC_DEVICE_GET_IRQ_INFO, 4, { 16, 0, N_IRQS - 1 }, 0 },
         { VFC_DEVICE_GET_IRQ_INFO, 4, { 16, 0, N_IRQS }, EINVAL },
         { VFC_DEVICE_SET_IRQS, 5, { 20, NONE, N_IRQS - 1 }, 0 },

@@ -14,6 +14,7 @@ import signal
 import struct
 import subprocess
 import sys
+import unittest.mock
 from pathlib import Path
 
 sys.dont_write_bytecode = True
@@ -113,6 +114,34 @@ def logs(vm, text):
     start = len(vm.log())
     yield
     assert text in vm.log()[start:], (text, vm.log()[start:])
+
+
+def test_signal():
+    """Doorbells that signal outlast a reload and a crash, and a VM moves
+    between the two kinds."""
+    def wakes_by(how):
+        wait_for(how, lambda: re.search(f'wakes by ({how})\n', appctl(
+            'pvrdma/show', guest.port, host=guest.host())))
+        guest.wait_for_io()
+
+    def move(setting):
+        ctl(f'--wait=hosts port-set dvs0 {guest.port} doorbells={setting}')
+        guest.qemu.move()
+
+    with unittest.mock.patch.dict(os.environ, PVRDMA_TEST_SIGNALS='yes'), \
+            pair() as (guest, target):
+        with exact(guest, target):
+            wakes_by('signal')
+            guest.reload()
+            wakes_by('signal')
+            move('mapped')
+            wakes_by('page fault|polling')
+            move('auto')
+            wakes_by('signal')
+        guest.crash()
+        guest.run('reset')
+        with exact(guest, target):
+            wakes_by('signal')
 
 
 def test_move():

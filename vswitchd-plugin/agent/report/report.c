@@ -282,15 +282,16 @@ qps_of_session(const struct session *s)
 static struct json *
 vm_to_json(const struct session *s)
 {
-    static const char *const wakings[] = {
+    static const char *const wakings[PORT_VM_WAKING_MASK + 1] = {
         [PORT_VM_BY_TRAP] = "trap",
         [PORT_VM_BY_POLLING] = "polling",
         [PORT_VM_BY_FAULT] = "page fault",
+        [PORT_VM_BY_SIGNAL] = "signal",
     };
     struct json *json = json_object_create();
 
     put_int(json, "device_version", s->vm->device_version);
-    if (s->vm->waking) {
+    if (wakings[s->vm->waking]) {
         json_object_put_string(json, "wakes_by", wakings[s->vm->waking]);
     }
     json_object_put(json, "relayed",

@@ -21,6 +21,7 @@ enum vfu_command {
     VFU_DMA_UNMAP = 3,
     VFU_DEVICE_GET_INFO = 4,
     VFU_DEVICE_GET_REGION_INFO = 5,
+    VFU_DEVICE_GET_REGION_IO_FDS = 6,
     VFU_DEVICE_GET_IRQ_INFO = 7,
     VFU_DEVICE_SET_IRQS = 8,
     VFU_REGION_READ = 9,
@@ -51,6 +52,26 @@ struct vfu_version {
  * vfio-user.  A QEMU that proposes it blocks no migration if the reply repeats
  * it. */
 #define VFU_OWN_MIGRATION "\"x-own-migration\""
+
+/* A boolean capability: the client will ask for each BAR's ioeventfds.  The
+ * server has to know that before it offers a region for mapping. */
+#define VFU_IOEVENTFDS "\"x-ioeventfds\""
+
+/* In a reply 'count' struct vfu_io_fds follow, if 'argsz' has left room. */
+struct vfu_region_io_fds {
+    uint32_t argsz, flags;
+    uint32_t index;             /* Of the region. */
+    uint32_t count;
+};
+
+/* A write of 'size' bytes at 'offset' signals an eventfd of the reply. */
+struct vfu_io_fd {
+    uint64_t offset, size;
+    uint32_t fd_index;
+    uint32_t type;              /* 0: an ioeventfd. */
+    uint32_t flags, padding;
+    uint64_t datamatch;
+};
 
 #define VFU_DMA_READ 1U
 #define VFU_DMA_WRITE 2U

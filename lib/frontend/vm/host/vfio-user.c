@@ -30,7 +30,8 @@ struct call {
 
     uint8_t *reply;             /* Room for an access with its data. */
     size_t reply_size;
-    int reply_fd;               /* -1: none. */
+    int reply_fds[VFU_MAX_SIGNALS];
+    size_t n_reply_fds;
 };
 
 static void
@@ -72,6 +73,7 @@ handle_version(struct vfu_server *server, struct call *call)
         ",\"max_data_xfer_size\":" STRING(VFU_MAX_DATA)
         ",\"write_multiple\":true";
     static const char own_migration[] = "," VFU_OWN_MIGRATION ":true";
+    static const char ioeventfds[] = "," VFU_IOEVENTFDS ":true";
     struct vfu_version version;
 
     memcpy(&version, call->payload, sizeof version);
@@ -86,6 +88,10 @@ handle_version(struct vfu_server *server, struct call *call)
     put(call, capabilities, strlen(capabilities));
     if (!server->keeps_blocker && is_proposed(call, VFU_OWN_MIGRATION)) {
         put(call, own_migration, strlen(own_migration));
+    }
+    if (server->ops->offer_signals && is_proposed(call, VFU_IOEVENTFDS)
+        && server->ops->offer_signals(server->aux)) {
+        put(call, ioeventfds, strlen(ioeventfds));
     }
     put(call, "}}", sizeof "}}");
     server->stream->greeted = true;
@@ -171,7 +177,35 @@ handle_get_region_info(struct vfu_server *server, struct call *call)
         put(call, &sparse, sizeof sparse);
         put(call, &area, sizeof area);
     }
-    call->reply_fd = region->fd;
+    call->reply_fds[call->n_reply_fds++] = region->fd;
+    return 0;
+}
+
+static int
+handle_get_region_io_fds(struct vfu_server *server, struct call *call)
+{
+    struct vfu_region_io_fds asked;
+
+    memcpy(&asked, call->payload, sizeof asked);
+    if (asked.index >= VFIO_PCI_NUM_REGIONS || asked.flags || asked.count) {
+        return EINVAL;
+    }
+
+    /* A client that gave too little room learns the size and asks again. */
+    const struct vfu_region *region = &server->regions[asked.index];
+    const struct vfu_region_io_fds head = {
+        .argsz = sizeof head + region->n_signals * sizeof(struct vfu_io_fd),
+        .index = asked.index, .count = region->n_signals,
+    };
+    put(call, &head, sizeof head);
+    for (uint32_t i = 0; asked.argsz >= head.argsz && i < head.count; i++) {
+        const struct vfu_io_fd word = { .offset = region->signals[i].offset,
+                                        .size = sizeof(uint32_t),
+                                        .fd_index = i };
+
+        put(call, &word, sizeof word);
+        call->reply_fds[call->n_reply_fds++] = region->signals[i].fd;
+    }
     return 0;
 }
 
@@ -323,6 +357,10 @@ static const struct handler {
                                      handle_get_region_info,
                                      sizeof(struct vfio_region_info), true,
                                      0 },
+    [VFU_DEVICE_GET_REGION_IO_FDS] = { "DEVICE_GET_REGION_IO_FDS",
+                                       handle_get_region_io_fds,
+                                       sizeof(struct vfu_region_io_fds), true,
+                                       0 },
     [VFU_DEVICE_GET_IRQ_INFO] = { "DEVICE_GET_IRQ_INFO", handle_get_irq_info,
                                   sizeof(struct vfio_irq_info), false, 0 },
     [VFU_DEVICE_SET_IRQS] = { "DEVICE_SET_IRQS", handle_set_irqs,
@@ -373,16 +411,18 @@ dispatch(struct vfu_server *server, const struct vfu_header *header,
     return error;
 }
 
-/* Sends 'size' bytes, and 'fd' unless it is -1.  Returns 0 or a positive
+/* Sends 'size' bytes, and the descriptors of 'call'.  Returns 0 or a positive
  * errno. */
 static int
-send_reply(const struct vfu_server *server, void *data, size_t size, int fd)
+send_reply(const struct vfu_server *server, void *data, size_t size,
+           const struct call *call)
 {
     struct mmsghdr *tx = &server->stream->tx;
     struct fd_msg m;
     int n = 0;
 
-    tx->msg_hdr = *fd_msg_out(&m, data, size, &fd, fd >= 0);
+    tx->msg_hdr = *fd_msg_out(&m, data, size, call->reply_fds,
+                              call->n_reply_fds);
     do {
         n = sys_sendmmsg(server->fd, tx, MSG_NOSIGNAL);
     } while (n < 0 && errno == EINTR);
@@ -420,7 +460,7 @@ handle_message(struct vfu_server *server, struct vfu_header header,
     struct call call = {
         .payload = payload, .size = header.size - sizeof header,
         .fds = server->fds, .n_fds = last ? server->n_fds : 0,
-        .reply = output + sizeof header, .reply_fd = -1,
+        .reply = output + sizeof header,
     };
     int error = dispatch(server, &header, &call, last && server->lost_fds);
 
@@ -434,7 +474,7 @@ handle_message(struct vfu_server *server, struct vfu_header header,
     header.flags = error ? VFU_REPLY | VFU_ERROR : VFU_REPLY;
     header.error = error;
     memcpy(output, &header, sizeof header);
-    return send_reply(server, output, header.size, call.reply_fd);
+    return send_reply(server, output, header.size, &call);
 }
 
 static void

@@ -32,10 +32,21 @@
 #define VFU_MAX_DATA 4096       /* Bytes in one access to a region. */
 #define VFU_MAX_MESSAGE 8192    /* Bytes. */
 
+#define VFU_MAX_SIGNALS 2       /* Of one region. */
+
+/* A word whose writes need not be messages, since their values do not matter.
+ */
+struct vfu_signal {
+    uint64_t offset;
+    int fd;                     /* An eventfd that each write signals. */
+};
+
 struct vfu_region {
     uint64_t size;              /* Bytes; 0: the function has none. */
     int fd;                     /* File that the client may map, or -1. */
     uint64_t map_size;          /* With 'fd': the bytes after are trapped. */
+    struct vfu_signal signals[VFU_MAX_SIGNALS];
+    size_t n_signals;
 };
 
 /* Those that can fail return 0 or a positive errno. */
@@ -51,6 +62,10 @@ struct vfu_ops {
     /* Takes the eventfd of an MSI-X vector; -1: it has none any more. */
     void (*set_vector)(void *aux, unsigned int vector, int fd);
     void (*reset)(void *aux);
+
+    /* The client offers to take signals.  Returns true if the regions now have
+     * any.  May be NULL. */
+    bool (*offer_signals)(void *aux);
 
     /* Tells of a message that was refused. */
     void (*complain)(void *aux, const char *line);

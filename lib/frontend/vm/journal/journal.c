@@ -248,7 +248,7 @@ journal_start(struct vm_device *dev)
     if (j->keeper) {
         write_anew(dev);
         journal_keep(j, VM_SLOT_CLIENT, dev->server.fd);
-        journal_keep(j, VM_SLOT_UAR, dev->server.regions[ABI_BAR_UAR].fd);
+        journal_note_doorbells(dev);
         journal_keep(j, VM_SLOT_JOURNAL, j->fd);
     }
 }
@@ -293,12 +293,28 @@ journal_end_with(struct vm_device *dev, const struct state_record *saved)
     return error;
 }
 
+/* Has the keeper hold what QEMU rings: the pages, or the eventfd. */
+void
+journal_note_doorbells(struct vm_device *dev)
+{
+    struct journal *j = &dev->journal;
+
+    if (dev->poller.is_signalled) {
+        j->head->version = JOURNAL_VERSION_SIGNAL;
+    }
+    journal_keep(j, VM_SLOT_UAR, dev->poller.is_signalled
+                                 ? dev->poller.alarm_fd
+                                 : dev->server.regions[ABI_BAR_UAR].fd);
+}
+
 void
 journal_note_stale(struct journal *j, bool guest_is_stale)
 {
     j->head->migration.guest_is_stale = guest_is_stale;
-    j->head->version = guest_is_stale ? JOURNAL_VERSION_STALE
-                                      : JOURNAL_VERSION_FIRST;
+    if (j->head->version <= JOURNAL_VERSION_STALE) {
+        j->head->version = guest_is_stale ? JOURNAL_VERSION_STALE
+                                          : JOURNAL_VERSION_FIRST;
+    }
 }
 
 /* Notes what has changed of the registers.  The caller is between two changes

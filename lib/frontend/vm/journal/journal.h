@@ -51,7 +51,8 @@ struct journal_marks {
 enum journal_version {
     JOURNAL_VERSION_FIRST = 1,
     JOURNAL_VERSION_STALE,      /* It has 'guest_is_stale' set. */
-    JOURNAL_VERSION_LAST = JOURNAL_VERSION_STALE
+    JOURNAL_VERSION_SIGNAL,     /* VM_SLOT_UAR has an eventfd, and no pages. */
+    JOURNAL_VERSION_LAST = JOURNAL_VERSION_SIGNAL
 };
 
 /* A change needs a new version. */
@@ -143,6 +144,7 @@ int journal_end_with(struct vm_device *, const struct state_record *saved);
 void journal_discard(struct journal *);
 
 void journal_keep(struct journal *, unsigned int slot, int fd);
+void journal_note_doorbells(struct vm_device *);
 void journal_note_stale(struct journal *, bool guest_is_stale);
 void journal_note_device(struct vm_device *);
 void journal_note_object(const struct vm_object *, bool exists);

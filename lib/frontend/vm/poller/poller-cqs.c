@@ -21,7 +21,7 @@
  *
  * A CQ is "busy" from a completion until that last rule has been applied.  The
  * poller looks at no others.  Before a sleep it is enough that the kernel has
- * taken all. */
+ * taken all, or with a signal that it has been notified of all. */
 
 #include "base/clock.h"
 #include "frontend/vm/vm-private.h"
@@ -29,6 +29,15 @@
 #include "verbs/cq.h"
 
 #define QUIET_NS (1 * CLOCK_NS_PER_MS)
+
+/* The progress thread's round, if the poller sleeps until a signal.  A SEND's
+ * completion alone needs the poller's tick, but mostly the receive follows in
+ * the same round, and both are notified at once. */
+static thread_local struct {
+    bool is_open;
+    const struct vm_cq *unnotified;     /* It may be gone by now. */
+    bool has_others;                    /* Further CQs were so. */
+} pushes;
 
 /* Has the guest of 'cq' taken all that it was notified of?  'n_left' is the
  * number of entries in the ring. */
@@ -53,12 +62,49 @@ mark_busy(struct vm_cq *cq)
     uint32_t handle = cq->up.handle;
 
     cq->watch.busy = true;
+    cq->watch.is_attended = !poller->is_signalled;
     atomic_fetch_or(&poller->new_cqs[handle / 64], UINT64_C(1) << handle % 64);
 
     /* Store, then load: pairs with the reverse order in the poller. */
     atomic_store(&poller->any_new_cqs, true);
-    if (!atomic_load(&poller->is_back_soon)) {
+}
+
+/* Sees to it that the poller takes the CQs that have become busy. */
+static void
+wake_for_new_cqs(struct vm_poller *poller)
+{
+    if (atomic_load(&poller->any_new_cqs)
+        && !atomic_load(&poller->is_back_soon)) {
         poller_wake(poller);
+    }
+}
+
+bool
+poller_begin_pushes(struct device_handler *handler)
+{
+    pushes = (typeof(pushes)) { .is_open = true };
+    interrupt_gather();
+    return true;
+}
+
+void
+poller_end_pushes(struct device_handler *handler)
+{
+    pushes.is_open = false;
+    interrupt_flush();
+    if (pushes.unnotified || pushes.has_others) {
+        wake_for_new_cqs(LIST_ELEMENT(handler, struct vm_poller, handler));
+    }
+}
+
+static void
+note_push_in_round(const struct vm_cq *cq)
+{
+    if (cq->watch.n_pushed != cq->watch.n_notified) {
+        pushes.has_others |= pushes.unnotified && pushes.unnotified != cq;
+        pushes.unnotified = cq;
+    } else if (pushes.unnotified == cq) {
+        pushes.unnotified = NULL;
     }
 }
 
@@ -94,8 +140,15 @@ poller_note_push(struct vm_cq *cq, const struct wc *wc)
         mark_notified(watch, false);
         cq_arm_for_push(cq->core);
     }
-    if (PV_UNLIKELY(!watch->busy)) {
-        mark_busy(cq);
+    if (PV_UNLIKELY(!watch->is_attended)) {
+        if (!watch->busy) {
+            mark_busy(cq);
+        }
+        if (pushes.is_open) {
+            note_push_in_round(cq);
+        } else {
+            wake_for_new_cqs(poller);
+        }
     }
 }
 
@@ -229,8 +282,10 @@ tick_cq(struct vm_cq *cq, uint64_t now_ns, bool would_sleep)
     uint32_t n_taken = watch->n_pushed - n_left;
     bool untouched = n_taken == watch->seen_taken
                      && n_taken != watch->seen_pushed;
+    bool is_told = cq->up.dev->poller.is_signalled
+                   && watch->n_pushed == watch->n_notified;
     bool quiet = now_ns - watch->pushed_ns >= QUIET_NS
-                 || (would_sleep && !program && !n_left);
+                 || (would_sleep && !program && (!n_left || is_told));
     bool overdue = watch->batch.n_held > watch->batch.n_extra
                    || !watch->batch.n_extra
                    || now_ns - watch->pushed_ns >= 2 * watch->gap_ns;
@@ -245,6 +300,7 @@ tick_cq(struct vm_cq *cq, uint64_t now_ns, bool would_sleep)
     watch->seen_pushed = watch->n_pushed;
     watch->seen_taken = n_taken;
     watch->busy = !quiet;
+    watch->is_attended &= !quiet;
     spin_unlock(&cq->core->lock);
     if (due) {
         interrupt_notify_cq(cq->up.dev, cq->up.handle);

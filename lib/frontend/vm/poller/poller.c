@@ -5,13 +5,11 @@
 /* The poller's thread, its rounds and its objects. */
 
 #include <errno.h>
-#include <fcntl.h>
 #include <poll.h>
 #include <sched.h>
 #include <sys/eventfd.h>
 #include <sys/mman.h>
 #include <sys/prctl.h>
-#include <unistd.h>
 #include <urcu/urcu-qsbr.h>
 
 #include "base/clock.h"
@@ -41,6 +39,9 @@ count_user(struct vm_poller *poller, uint32_t page, int n)
     uint64_t bit = UINT64_C(1) << page % 64;
     uint32_t word_bit = 1U << page / 64;
 
+    if (poller->is_signalled) {
+        return;                 /* There is no page to look at. */
+    }
     poller->n_users[page] += n;
     if (poller->n_users[page]) {
         atomic_fetch_or(&poller->used_pages[page / 64], bit);
@@ -213,13 +214,11 @@ poller_run_round(struct vm_poller *poller, bool serve)
 
 /* The thread. */
 
-/* Waits for poller_wake() or a page fault, but for at most 'ns' unless that is
- * 0. */
+/* Waits for poller_wake(), a signal or a page fault, but at most for 'timeout'
+ * unless that is NULL. */
 static void
-take_pause(struct vm_poller *poller, uint64_t ns)
+await_alarm(struct vm_poller *poller, const struct timespec *timeout)
 {
-    const struct timespec timeout = { .tv_sec = ns / CLOCK_NS_PER_S,
-                                      .tv_nsec = ns % CLOCK_NS_PER_S };
     struct pollfd alarm = { poller->alarm_fd, POLLIN, 0 };
     eventfd_t count = 0;
 
@@ -227,12 +226,23 @@ take_pause(struct vm_poller *poller, uint64_t ns)
     atomic_store(&poller->asleep, true);
 
     /* The last round may have taken the wake-up of poller_stop(). */
-    if (!atomic_load(&poller->woken) && !atomic_load(&poller->stop)
-        && ppoll(&alarm, 1, ns ? &timeout : NULL, NULL) > 0) {
-        eventfd_read(alarm.fd, &count);
+    if (atomic_load(&poller->woken) || atomic_load(&poller->stop)
+        || (ppoll(&alarm, 1, timeout, NULL) > 0
+            && !eventfd_read(alarm.fd, &count))) {
+        poller_hear(poller);
     }
     atomic_store(&poller->asleep, false);
     urcu_qsbr_thread_online();
+}
+
+/* The same for at most 'ns', unless that is 0. */
+static void
+take_pause(struct vm_poller *poller, uint64_t ns)
+{
+    const struct timespec timeout = { .tv_sec = ns / CLOCK_NS_PER_S,
+                                      .tv_nsec = ns % CLOCK_NS_PER_S };
+
+    await_alarm(poller, ns ? &timeout : NULL);
 }
 
 /* Drops the pages, so that the next doorbell is a page fault, and waits for
@@ -303,6 +313,13 @@ look(struct vm_poller *poller, struct shift *shift)
     };
 
     poller->has_traffic = false;
+    if (poller->is_signalled && pace->is_spinning && !poller->is_rung) {
+        await_alarm(poller, &(struct timespec) {});
+    }
+    if (poller->is_rung) {
+        poller->is_rung = false;
+        found.has_sent = poller_visit_recent(poller, 0);
+    }
     for (int i = serves ? ROUNDS_PER_LOOK : 1; i > 0; i--) {
         found.has_sent |= poller_run_round(poller, serves);
     }
@@ -344,6 +361,8 @@ rest(struct vm_poller *poller, struct pace *pace, uint64_t pause_ns,
                      !is_idle && pause_ns <= PACE_ANSWER_PAUSE_NS);
         take_pause(poller, is_idle ? 0 : pause_ns);
         atomic_store(&poller->is_back_soon, false);
+    } else if (poller->is_signalled) {
+        take_pause(poller, 0);
     } else {
         sleep_until_rung(poller, pace);
     }
@@ -358,6 +377,7 @@ poller_main(void *poller_)
     struct pace *pace = &shift.pace;
 
     pace_init(pace, poller->mode == DOORBELLS_POLLED);
+    poller_hear(poller);        /* A predecessor may have taken a signal. */
     shadow_pinner_never_wait();
     prctl(PR_SET_TIMERSLACK, TIMER_SLACK_NS);
     urcu_qsbr_register_thread();
@@ -371,8 +391,9 @@ poller_main(void *poller_)
         bool connected = n_queues > (poller_find(poller, VM_GSI) != NULL);
         uint64_t max_ns = connected ? atomic_load(&poller->max_pause_ns)
                                     : UNCONNECTED_PAUSE_NS;
-        bool would_sleep = poller->may_sleep && n_queues
-                           && pace_should_sleep(pace, max_ns);
+        bool would_sleep = poller->is_signalled ? !pace->is_spinning
+                           : poller->may_sleep && n_queues
+                             && pace_should_sleep(pace, max_ns);
         if (pace->look_ns - shift.tick_ns >= TICK_NS) {
             shift.tick_ns = pace->look_ns;
             poller_tick_cqs(poller, pace->look_ns, would_sleep);
@@ -397,74 +418,15 @@ poller_init(struct vm_poller *poller)
     poller->alarm_fd = -1;
 }
 
-/* Returns a file for the pages of a poller that never sleeps, or -1.  Takes
- * 'fd' for that, unless it is -1. */
-static int
-prepare_plain_pages(int fd)
-{
-    if (fd < 0) {
-        fd = memfd_create("pvrdma-uar", MFD_CLOEXEC | MFD_ALLOW_SEALING);
-    }
-    if (fd >= 0 && (ftruncate(fd, VM_UAR_SIZE)
-                    || fcntl(fd, F_ADD_SEALS, F_SEAL_SHRINK | F_SEAL_GROW))) {
-        close(fd);
-        return -1;
-    }
-    return fd;
-}
-
-static bool
-are_plain_pages(int fd)
-{
-    int seals = fcntl(fd, F_GET_SEALS);
-
-    return seals > 0 && seals & F_SEAL_SHRINK;
-}
-
-/* Makes the UAR pages that QEMU is to map in 'mode', if any, or takes those of
- * 'fd' unless that is -1.  Returns 0 or a positive errno. */
-int
-poller_map(struct vm_device *dev, enum doorbells mode, int fd)
-{
-    struct vfu_region *region = &dev->server.regions[ABI_BAR_UAR];
-    struct vm_poller *poller = &dev->poller;
-
-    poller->mode = mode;
-    if (mode == DOORBELLS_TRAPPED) {
-        return 0;
-    }
-    poller->n_pages = mode == DOORBELLS_POLLED ? VM_N_UARS : 1;
-    region->map_size = (uint64_t) poller->n_pages * ABI_PAGE_SIZE;
-
-    const int *waking = dev->config.waking_fds;
-    poller->may_sleep = waking && waking[0] >= 0
-                        && (fd < 0 || !are_plain_pages(fd));
-    if (poller->may_sleep) {
-        region->fd = fd >= 0 ? fd : fcntl(waking[0], F_DUPFD_CLOEXEC, 0);
-        poller->alarm_fd = fcntl(waking[1], F_DUPFD_CLOEXEC, 0);
-    } else {
-        region->fd = prepare_plain_pages(fd);
-        poller->alarm_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
-    }
-    if (region->fd < 0 || poller->alarm_fd < 0) {
-        return errno;
-    }
-    void *uar = mmap(NULL, VM_UAR_SIZE, PROT_READ | PROT_WRITE, MAP_SHARED,
-                     region->fd, 0);
-    if (uar == MAP_FAILED) {
-        return errno;
-    }
-    poller->uar = uar;
-    return 0;
-}
-
-/* Starts the thread, if there are pages.  Returns 0 or a positive errno. */
+/* Starts the thread, if any page is watched.  Returns 0 or a positive errno. */
 int
 poller_start(struct vm_poller *poller)
 {
-    if (!poller->uar) {
+    if (!poller->uar && !poller->is_signalled) {
         return 0;
     }
+    atomic_store(&poller->stop, false);
+
     int error = pthread_create(&poller->thread, NULL, poller_main, poller);
     poller->started = !error;
     return error;
@@ -486,17 +448,6 @@ poller_stop(struct vm_poller *poller)
 void
 poller_uninit(struct vm_device *dev)
 {
-    struct vm_poller *poller = &dev->poller;
-    int fd = dev->server.regions[ABI_BAR_UAR].fd;
-
-    if (poller->uar) {
-        munmap(poller->uar, VM_UAR_SIZE);
-    }
-    if (fd >= 0) {
-        close(fd);
-    }
-    if (poller->alarm_fd >= 0) {
-        close(poller->alarm_fd);
-    }
-    id_table_uninit(&poller->objects);
+    poller_unmap(dev);
+    id_table_uninit(&dev->poller.objects);
 }

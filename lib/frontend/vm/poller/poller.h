@@ -4,13 +4,15 @@
 #ifndef FRONTEND_VM_POLLER_POLLER_H
 #define FRONTEND_VM_POLLER_POLLER_H 1
 
-/* Doorbells in pages that QEMU maps to plain memory.
- * ==================================================
+/* Doorbells that bypass QEMU.
+ * ===========================
  *
- * They cause no exit, so a thread has to look at them.  The objects that ring
- * there are "watched".
+ * Those in a page that QEMU maps to plain memory cause no exit, so a thread has
+ * to look at them.  Those that signal an eventfd wake that thread, but do not
+ * name their queue.  The objects that ring in either way are "watched".
  *
  *     poller.c         the thread and its rounds
+ *     poller-bells.c   the pages or the eventfd that QEMU gets
  *     poller-queues.c  which QPs and SRQs have rung
  *     poller-cqs.c     when a CQ is notified
  *     pace.c           when the thread spins, pauses or sleeps
@@ -30,6 +32,7 @@
 #include "frontend/vm/abi.h"
 #include "frontend/vm/poller/batch.h"
 #include "verbs/cork.h"
+#include "verbs/device.h"
 #include "wire/doorbells.h"
 
 #define VM_N_UARS 512           /* UAR pages; page 0 is the kernel's. */
@@ -73,13 +76,16 @@ struct poller_cq {
     struct batch batch;         /* If it is the kernel's. */
     bool armed;                 /* A program was seen to arm it. */
     bool busy;                  /* In the poller's 'new_cqs' or 'busy_cqs'. */
+    bool is_attended;           /* Busy, and the poller was woken for that. */
 };
 
 struct vm_poller {
     /* Immutable after poller_start(). */
     enum doorbells mode;
-    uint32_t *uar;              /* The UAR pages. */
-    uint32_t n_pages;           /* The first ones, which QEMU maps. */
+    uint32_t *uar;              /* The UAR pages, or NULL. */
+    uint32_t n_pages;           /* The first ones, which are watched. */
+    bool is_signalled;          /* The only one signals 'alarm_fd'. */
+    struct device_handler handler;      /* With 'is_signalled'. */
     bool may_sleep;             /* They are those of 'waking_fds'. */
     int alarm_fd;               /* An eventfd that ends a pause or a sleep. */
     pthread_t thread;
@@ -114,19 +120,24 @@ struct vm_poller {
     struct lane_set corked;     /* Empty between rounds. */
     uint32_t sweep_key;         /* Where the sweep goes on; 0: none runs. */
     bool sweep_due;             /* Another has to follow. */
+    bool is_rung;               /* A signal has come since the last look. */
     uint32_t n_busy_cqs;
     uint16_t busy_cqs[VM_MAX_QUEUES];   /* Handles of those in use lately. */
 };
 
 /* poller.c */
 void poller_init(struct vm_poller *);
-int poller_map(struct vm_device *, enum doorbells, int fd);
 int poller_start(struct vm_poller *);
 void poller_uninit(struct vm_device *);
 void poller_stop(struct vm_poller *);
 [[nodiscard]] int poller_add(struct vm_object *, enum poller_kind);
 void poller_remove(struct vm_object *);
 bool poller_run_round(struct vm_poller *, bool serve);
+
+/* poller-bells.c */
+int poller_map(struct vm_device *, enum doorbells, int fd);
+int poller_take_signal(struct vm_device *);
+void poller_unmap(struct vm_device *);
 
 /* poller-queues.c */
 bool poller_look(struct vm_object *);
@@ -136,6 +147,8 @@ bool poller_sweep_all(struct vm_poller *);
 bool poller_sweep(struct vm_poller *, uint32_t done_key);
 
 /* poller-cqs.c */
+bool poller_begin_pushes(struct device_handler *);
+void poller_end_pushes(struct device_handler *);
 void poller_note_push(struct vm_cq *, const struct wc *);
 void poller_note_arm(struct vm_cq *);
 void poller_serve_cqs(struct vm_poller *, bool work);
@@ -143,6 +156,15 @@ void poller_interrupt(struct vm_poller *);
 void poller_leave_cqs(struct vm_poller *);
 void poller_tick_cqs(struct vm_poller *, uint64_t now_ns, bool would_sleep);
 void poller_take_new_cqs(struct vm_poller *);
+
+/* A signal may have come, so the next round looks at the queues. */
+static inline void
+poller_hear(struct vm_poller *poller)
+{
+    if (poller->is_signalled) {
+        poller->is_rung = poller->sweep_due = true;
+    }
+}
 
 /* Returns the watched object with 'key', or NULL. */
 static inline void *

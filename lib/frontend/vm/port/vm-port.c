@@ -101,15 +101,26 @@ vm_port_init(struct vm_device *dev)
     dev->common_version = dev->version = dev->caps.hw_ver;
 }
 
+static enum doorbells
+get_doorbells_setting(struct vm_device *dev)
+{
+    return dev->config.doorbells ? dev->config.doorbells
+                                 : atomic_load(&dev->port_doorbells);
+}
+
 /* Returns the mode that a new client's doorbells get. */
 enum doorbells
 vm_port_get_doorbells(struct vm_device *dev)
 {
-    enum doorbells mode = dev->config.doorbells
-                          ? dev->config.doorbells
-                          : atomic_load(&dev->port_doorbells);
+    return doorbells_get_mode(get_doorbells_setting(dev));
+}
 
-    return mode ? mode : DOORBELLS_AUTO;
+/* May the doorbells of the present client signal? */
+bool
+vm_port_allows_signal(struct vm_device *dev)
+{
+    return dev->poller.mode == DOORBELLS_AUTO
+           && get_doorbells_setting(dev) != DOORBELLS_MAPPED;
 }
 
 /* Can 'dev' keep the promises of 'caps', which a guest was told elsewhere?
@@ -173,6 +184,7 @@ report(struct vm_device *dev, uint8_t news)
                                      dev->gid_problem };
     char all[5 * (VM_PROBLEM_SIZE + 2)] = "";
     uint8_t waking = !dev->poller.mode ? PORT_VM_WAKING_UNKNOWN
+                     : dev->poller.is_signalled ? PORT_VM_BY_SIGNAL
                      : !dev->poller.uar ? PORT_VM_BY_TRAP
                      : dev->poller.may_sleep ? PORT_VM_BY_FAULT
                      : PORT_VM_BY_POLLING;

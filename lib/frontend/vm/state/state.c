@@ -16,6 +16,7 @@ state_freeze(struct vm_device *dev)
 {
     dev->journal.head->frozen_ns = clock_now_ns();
     poller_stop(&dev->poller);
+    poller_hear(&dev->poller);
     poller_run_round(&dev->poller, false);      /* The pages stay behind. */
     command_postpone(dev);
     gsi_run(dev);               /* The agent sends QP 1 no more. */
