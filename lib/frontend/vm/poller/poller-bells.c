@@ -119,12 +119,11 @@ poller_map(struct vm_device *dev, enum doorbells mode, int fd)
     return 0;
 }
 
-/* Replaces the pages of a running poller without objects by a signal.  Returns
- * 0 or a positive errno. */
+/* Replaces the pages of a stopped poller without objects by a signal.  Returns
+ * 0, or a positive errno with nothing changed. */
 int
-poller_take_signal(struct vm_device *dev)
+poller_replace_pages(struct vm_device *dev)
 {
-    struct vm_poller *poller = &dev->poller;
     int fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
     int sink_fd = fd < 0 ? -1 : eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
 
@@ -134,10 +133,9 @@ poller_take_signal(struct vm_device *dev)
         close_if_open(&fd);
         return error;
     }
-    poller_stop(poller);
     poller_unmap(dev);
     use_signal(dev, fd, sink_fd);
-    return poller_start(poller);
+    return 0;
 }
 
 /* The thread has ended. */

@@ -444,6 +444,18 @@ poller_stop(struct vm_poller *poller)
     }
 }
 
+/* Begins anew with a signal.  There are no objects yet.  Returns 0 or a positive
+ * errno. */
+int
+poller_take_signal(struct vm_device *dev)
+{
+    poller_stop(&dev->poller);
+
+    int error = poller_replace_pages(dev);
+    int start_error = poller_start(&dev->poller);
+    return start_error ? start_error : error;
+}
+
 /* The thread has ended, and the core is closed. */
 void
 poller_uninit(struct vm_device *dev)

@@ -128,6 +128,7 @@ struct vm_poller {
 /* poller.c */
 void poller_init(struct vm_poller *);
 int poller_start(struct vm_poller *);
+int poller_take_signal(struct vm_device *);
 void poller_uninit(struct vm_device *);
 void poller_stop(struct vm_poller *);
 [[nodiscard]] int poller_add(struct vm_object *, enum poller_kind);
@@ -136,7 +137,7 @@ bool poller_run_round(struct vm_poller *, bool serve);
 
 /* poller-bells.c */
 int poller_map(struct vm_device *, enum doorbells, int fd);
-int poller_take_signal(struct vm_device *);
+int poller_replace_pages(struct vm_device *);
 void poller_unmap(struct vm_device *);
 
 /* poller-queues.c */
