@@ -43,8 +43,9 @@
  * 'asleep' is the number of messages, 0 to 2, for which the consumer wants its
  * doorbell rung.  The producer lowers it with each, and may set it to 0.  With
  * CHAN_ASLEEP_NO_ACKS the producer need not ring for one ACK of a single
- * unsignaled request.  With CHAN_ASLEEP_SIGNALS too, that holds for all ACKs of
- * unsignaled requests.  A producer that does not know that flag rings as before.
+ * unsignaled request.  With CHAN_ASLEEP_SIGNALS too, that holds for all ACKs
+ * of unsignaled requests.  A producer that does not know that flag rings as
+ * before.
  *
  * Trust: every byte may change at any time under a hostile peer.  Offsets
  * and counts only; each word is read once into a copy, the copy is checked,

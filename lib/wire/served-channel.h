@@ -38,7 +38,8 @@ struct served_channel {
     bool answers_sends;
 };
 
-/* Returns 0, EOPNOTSUPP for an adapter's channel, or EBUSY for a second one. */
+/* Returns 0, EOPNOTSUPP for an adapter's channel, or EBUSY for a second
+ * one. */
 int pvrdma_serve_channel(struct ibv_comp_channel *, struct served_channel);
 
 #endif /* lib/wire/served-channel.h */

@@ -391,7 +391,8 @@ identify(struct path *p)
             .opcode = NVME_IDENTIFY, .room = { 1 },
         }, sizeof *identity);
     } else if (!p->connect.queue) {
-        p->max_inline = MIN(nvme_max_inline(identity), MAX_INLINE_PAGES * PAGE);
+        p->max_inline = MIN(nvme_max_inline(identity),
+                            MAX_INLINE_PAGES * PAGE);
     }
     return !p->connect.queue;
 }

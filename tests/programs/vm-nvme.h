@@ -76,9 +76,10 @@ struct nvme_identity {
 static inline size_t
 nvme_max_inline(const struct nvme_identity *identity)
 {
+    size_t size = identity->capsule_units * (size_t) 16;
+
     return identity->sgls & NVME_SGLS_OFFSETS
-           ? identity->capsule_units * (size_t) 16 - sizeof(struct nvme_command)
-           : 0;
+           ? size - sizeof(struct nvme_command) : 0;
 }
 
 struct nvme_connect_data {

@@ -307,7 +307,8 @@ vm_client_region_open(struct vm_client *client, uint32_t index,
 }
 
 static int
-take_signals(struct vm_client *client, uint32_t index, struct vm_region *region)
+take_signals(struct vm_client *client, uint32_t index,
+             struct vm_region *region)
 {
     struct {
         struct vfc_region_io_fds head;

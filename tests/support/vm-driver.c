@@ -163,7 +163,8 @@ vm_driver_attach(int fd, const struct drv_config *config,
     }
     vm_client_init(&d->client, fd);
     d->kernel.driver = d;
-    d->offers_signals = config->offers_signals || getenv("PVRDMA_TEST_SIGNALS");
+    d->offers_signals = config->offers_signals
+                        || getenv("PVRDMA_TEST_SIGNALS");
 
     int error = 0;
     for (int i = 0; i < DRV_N_VECTORS; i++) {

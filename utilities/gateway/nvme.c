@@ -162,8 +162,8 @@ nvme_set_buffer(uint8_t capsule[NVME_COMMAND_SIZE], uint64_t address,
 }
 
 /* The 'size' bytes that came behind an inline command are in a buffer.  Makes
- * the command name its part of that.  Returns false, and names no buffer, if an
- * array would have refused the capsule. */
+ * the command name its part of that.  Returns false, and names no buffer, if
+ * an array would have refused the capsule. */
 bool
 nvme_move_inline(uint8_t capsule[NVME_COMMAND_SIZE], uint64_t address,
                  uint32_t size, uint32_t key)
@@ -275,8 +275,8 @@ nvme_judge_ana(const uint8_t command[NVME_COMMAND_SIZE], const uint8_t *log,
            : !has_accessible ? GATEWAY_ANA_NONE : sum | 1U << 31;
 }
 
-/* Puts the gateway's limits into the data of Identify Controller: the size of a
- * transfer at most, one descriptor for a command, and the size of a capsule.
+/* Puts the gateway's limits into the data of Identify Controller: the size of
+ * a transfer at most, one descriptor for a command, and the size of a capsule.
  * Returns the bytes that the array itself takes right behind a command. */
 uint32_t
 nvme_adapt_controller(uint8_t *identity, size_t size)

@@ -16,9 +16,9 @@
  * large request waits, small ones take only the reserves.  So neither kind
  * waits for the other without end.
  *
- * A user may *park* pages: it is done with them, but would have to ask its peer
- * before it can release them.  The pool recalls parked pages when a request has
- * to wait, and when it may shrink.
+ * A user may *park* pages: it is done with them, but would have to ask its
+ * peer before it can release them.  The pool recalls parked pages when a
+ * request has to wait, and when it may shrink.
  *
  * Place: queue.c takes and releases pages, and portal.c adds and removes
  * segments.  This module has no I/O and no clock.
@@ -84,7 +84,7 @@ struct pool {
     size_t limit;               /* Segments from here on give no pages. */
     struct list waiting[2];     /* Large requests, and small ones. */
     struct list woken;          /* Users that pool_wake() is to call. */
-    struct list parked;         /* Users that have parked since their recall. */
+    struct list parked;         /* Users that parked since their recall. */
 };
 
 void pool_init(struct pool *);

@@ -42,7 +42,7 @@ struct io {
     bool is_fetching;
     uint8_t n_awaited;          /* Completions of the array's QP. */
     uint32_t pass_number;       /* The queue's 'n_passed' after its PASS. */
-    uint32_t n_parked_before;   /* The queue's 'n_parked' at its last request. */
+    uint32_t n_parked_before;   /* The queue's count at its last request. */
     uint64_t arrived_ns;        /* Of its capsule. */
     uint64_t posted_ns;         /* Of its last request. */
     uint64_t array_ns;          /* From its PASS to its reply. */
@@ -227,8 +227,8 @@ leave_window(struct queue *q, struct io *io)
     io->piece_size = 0;
 }
 
-/* A request has completed that was posted when 'n_parked' was 'n_before'.  A QP
- * completes in order, so the earlier responses have arrived too. */
+/* A request has completed that was posted when 'n_parked' was 'n_before'.  A
+ * QP completes in order, so the earlier responses have arrived too. */
 static void
 unpark(struct queue *q, uint32_t n_before)
 {

@@ -115,7 +115,8 @@ read_in_turn(unsigned int n, uint32_t size, uint64_t gap_ns)
         reply(0, 0, true);
     }
     CU_ASSERT(!bed.violation && bed.n_responses == bed.n_sent);
-    CU_ASSERT(queue_get_work(bed.queue).n_commands[GATEWAY_READ] == bed.n_sent);
+    CU_ASSERT_EQUAL(queue_get_work(bed.queue).n_commands[GATEWAY_READ],
+                    bed.n_sent);
     return bed.n_signaled - n_before;
 }
 

@@ -56,8 +56,8 @@ close_if_open(int *fdp)
     *fdp = -1;
 }
 
-/* Takes the eventfds for the kernel's two words.  Nobody reads 'sink_fd', since
- * a kernel's CQ counts as armed at all times. */
+/* Takes the eventfds for the kernel's two words.  Nobody reads 'sink_fd',
+ * since a kernel's CQ counts as armed at all times. */
 static void
 use_signal(struct vm_device *dev, int fd, int sink_fd)
 {
@@ -75,9 +75,9 @@ use_signal(struct vm_device *dev, int fd, int sink_fd)
     device_set_handler(dev->core, &poller->handler);
 }
 
-/* Makes the UAR pages that QEMU is to map in 'mode', if any.  Takes 'fd' unless
- * that is -1: a predecessor's pages or eventfd.  Returns 0 or a positive errno.
- */
+/* Makes the UAR pages that QEMU is to map in 'mode', if any.  Takes 'fd'
+ * unless that is -1: a predecessor's pages or eventfd.  Returns 0 or a
+ * positive errno. */
 int
 poller_map(struct vm_device *dev, enum doorbells mode, int fd)
 {

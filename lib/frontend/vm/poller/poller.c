@@ -418,7 +418,8 @@ poller_init(struct vm_poller *poller)
     poller->alarm_fd = -1;
 }
 
-/* Starts the thread, if any page is watched.  Returns 0 or a positive errno. */
+/* Starts the thread, if any page is watched.  Returns 0 or a positive
+ * errno. */
 int
 poller_start(struct vm_poller *poller)
 {
@@ -444,8 +445,8 @@ poller_stop(struct vm_poller *poller)
     }
 }
 
-/* Begins anew with a signal.  There are no objects yet.  Returns 0 or a positive
- * errno. */
+/* Begins anew with a signal.  There are no objects yet.  Returns 0 or a
+ * positive errno. */
 int
 poller_take_signal(struct vm_device *dev)
 {

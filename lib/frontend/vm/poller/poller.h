@@ -7,9 +7,9 @@
 /* Doorbells that bypass QEMU.
  * ===========================
  *
- * Those in a page that QEMU maps to plain memory cause no exit, so a thread has
- * to look at them.  Those that signal an eventfd wake that thread, but do not
- * name their queue.  The objects that ring in either way are "watched".
+ * Those in a page that QEMU maps to plain memory cause no exit, so a thread
+ * has to look at them.  Those that signal an eventfd wake that thread, but do
+ * not name their queue.  The objects that ring in either way are "watched".
  *
  *     poller.c         the thread and its rounds
  *     poller-bells.c   the pages or the eventfd that QEMU gets
