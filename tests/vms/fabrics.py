@@ -8,6 +8,7 @@ import contextlib
 import os
 import signal
 
+import doorbells
 import moves
 import linux_target
 import nvme_array
@@ -23,6 +24,7 @@ HOSTS = 'h1', 'h2'
 UPLINKS = [(host, f'fake{n}') for host in HOSTS for n in range(len(NETS))]
 STRANGER = NETS[0] + '.99'      # An address that is not admitted.
 ROUTER = '192.168.0.254'        # On the guests' LAN.
+N_SMALL = 256
 
 
 def restart_agents(bed):
@@ -117,6 +119,31 @@ def empty_host(guest, traffic):
     finally:
         on('', 'link-restore', 'h2')
         ctl('--wait=hosts host-undrain h2')
+
+
+@case('fabrics-small', 'small I/O through a gateway: capsules and interrupts')
+def small(bed):
+    """Linux's target takes 4 KiB in a capsule, and ends a queue for more."""
+    def count_interrupts(command):
+        before = doorbells.count_interrupts(guest)
+        guest.run(f'{command} bs=8k count={N_SMALL} status=none')
+        return (doorbells.count_interrupts(guest) - before) / N_SMALL
+
+    with booted(bed) as (guest, _):
+        connect(guest, PATHS[:1])
+        guest.run('dmesg -c >/dev/null')
+        for size in 512, 4096, 4608, 8192, 16384, 16896:
+            words = f'bs={size} count=16 status=none'
+            guest.run(f'head -c {16 * size} /dev/urandom >/tmp/data && '
+                      f'dd if=/tmp/data of={DISK} {words} oflag=direct && '
+                      f'dd if={DISK} {words} iflag=direct | cmp - /tmp/data')
+        shares = [min(count_interrupts(command) for _ in range(3))
+                  for command in (f'dd if={DISK} of=/dev/null iflag=direct',
+                                  f'dd if=/dev/zero of={DISK} oflag=direct')]
+        bed.notes.append('interrupts for a read: {:.2f}; for a write: {:.2f}'
+                         .format(*shares))
+        want(max(shares) <= 1.1, shares)
+        moves.want_unnoticed(guest)
 
 
 @case('fabrics', 'four paths to an array while the host is emptied')

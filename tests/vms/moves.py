@@ -10,10 +10,10 @@ import threading
 import connections
 import ram
 import storage
-from bed import GUEST_PORTS, expect_path
+from bed import DEFAULT, GUEST_PORTS, expect_path
 from machines import Failure, migration, output, wait_for, workloads
 from played_qemu import SET_LOG_BASE, connect, make_log
-from runner import case, want
+from runner import Skip, case, want
 
 
 @contextlib.contextmanager
@@ -180,6 +180,27 @@ def move_and_back(bed):
             for _ in range(2):
                 move_and_compare(bed, guest)
                 check()
+
+
+@case('move-signal', 'a guest moves between a signal and mapped doorbells')
+def move_signal(bed):
+    def signals():
+        return 'wakes by signal' in guest.port.show()
+
+    with traveller(bed, DEFAULT) as guest:
+        target = boot(bed, guest)
+        if signals():
+            with unbroken_traffic(target, guest) as check:
+                for setting in 'mapped', 'auto':
+                    output('on', other_host(guest), 'ovs-vsctl', 'set',
+                           'Interface', guest.port.name,
+                           'options:doorbells=' + setting)
+                    output('pvrdma-ctl', '--wait=hosts', 'sync')
+                    move_and_compare(bed, guest)
+                    check()
+                    want(signals() == (setting == 'auto'), guest.port.show())
+            return
+    raise Skip('this QEMU offers no signal')
 
 
 @case('move-often', '50 moves under traffic, in another slot')
