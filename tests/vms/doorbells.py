@@ -67,7 +67,10 @@ def doorbells(bed):
         read(guest, 32, n_reads)
         shares = [(count_interrupts(each) - n) / n_reads
                   for each, n in zip(guests, before)]
-        want(0 < min(shares) <= max(shares) <= 0.5,
+
+        # No pause gathers the requests that signal, and these guests are slow.
+        most = 0.8 if 'wakes by signal' in guest.port.show() else 0.5
+        want(0 < min(shares) <= max(shares) <= most,
              f'{shares} interrupts for each read at depth 32')
 
         wake_ups = guest.idle_device_use().wake_ups
