@@ -426,7 +426,7 @@ test_overrun_ignored(void)
 static bool
 send_with_id(const struct conf_pair *p, uint64_t id)
 {
-    return !conf_recv(p->qb, id, p->b->buf, 8)
+    return !conf_recv(p->qb, id, p->b->buf + 8 * id, 8)
            && !conf_send(p->qa, id, p->a->buf, 8);
 }
 
