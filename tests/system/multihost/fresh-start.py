@@ -17,7 +17,7 @@ import sys
 
 sys.dont_write_bytecode = True
 from commands import ctl, on, run_tests, try_ctl  # noqa: E402
-from far import restart, stop  # noqa: E402
+from far import FULL, restart, stop  # noqa: E402
 
 SANDBOX = os.environ["PVRDMA_SANDBOX"]
 DRAWN = {
@@ -155,7 +155,7 @@ def test_same():
     rng = random.Random(int(os.environ.get("FRESH_SEED", "1")))
     ctl("--wait=hosts switch-add s -- switch-add-host s h1 h2 h3 -- "
         "portgroup-add s g1 -- port-add s a host=h1 ip=10.0.0.1")
-    for _ in range(int(os.environ.get("FRESH_ROUNDS", "12"))):
+    for _ in range(int(os.environ.get("FRESH_ROUNDS", 12 if FULL else 4))):
         for _ in range(rng.randint(5, 25)):
             change(rng)
             if rng.random() < 0.5:
