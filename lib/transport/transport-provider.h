@@ -197,7 +197,6 @@ struct transport_ops {
     void (*close)(struct transport_lane *);
 };
 
-/* First member of every transport's lane. */
 /* Whether a message has to wake a peer that sleeps. */
 enum transport_ack : uint8_t {
     TRANSPORT_ACK_URGENT,       /* It has; also all that is no ACK. */
@@ -206,6 +205,7 @@ enum transport_ack : uint8_t {
     TRANSPORT_ACK_EARLY,        /* An answer will follow, and wake the peer. */
 };
 
+/* First member of every transport's lane. */
 struct transport_lane {
     const struct transport_ops *ops;
     bool has_stable_memory;     /* Set by the core: payload is a guest's RAM,
