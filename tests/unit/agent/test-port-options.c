@@ -59,7 +59,7 @@ test_port_options_mistakes(void)
         { "companion", "" }, { "calls-per-second", "0" },
         { "native-listen", "" }, { "native-listen", "4420,860" },
         { "native-listen", "65536" }, { "native-listen", "4420-4421" },
-        { "doorbells", "mapped" }, { "max-pause", "2" },
+        { "doorbells", "signal" }, { "max-pause", "2" },
     };
 
     for (size_t i = 0; i < ARRAY_SIZE(bad); i++) {

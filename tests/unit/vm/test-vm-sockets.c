@@ -145,7 +145,7 @@ greet(const char *json, size_t size, bool is_resumed)
         char json[VFU_MAX_MESSAGE];
     } m;
     const size_t start = sizeof m.header + sizeof m.version;
-    struct vfu_server server = { .ops = NULL };
+    struct vfu_server server = { .ops = &(struct vfu_ops) {} };
     int fds[2];
 
     m = (typeof(m)) { { .command = VFU_VERSION, .size = start + size } };
